@@ -191,6 +191,30 @@ static bool refuse_unstamped(struct session *session,
     return refuses;
 }
 
+/* A job that copies the RDB file must not take an old one for new. Behind a
+ * gateway, it cannot know which of several nodes has saved. Writes the error
+ * into scratch. */
+static bool refuse_save(struct session *session, const struct command *command)
+{
+    struct core *s = session->core;
+    struct replica_status status;
+
+    if (session->relay == NULL || (command->code != COMMAND_CODE_SAVE &&
+                                   command->code != COMMAND_CODE_BGSAVE &&
+                                   command->code != COMMAND_CODE_LASTSAVE)) {
+        return false;
+    }
+    if (s->options.saver != NULL && s->replica != NULL) {
+        replica_status(s->replica, &status);
+        if (status.n_servers == 1) {
+            return false;
+        }
+    }
+    resp_error(&s->scratch, "ERR a gateway writes no RDB file; use 'concordctl "
+                            "backup' or 'concordctl export dump.rdb'");
+    return true;
+}
+
 /* On a full node whose process is short of memory, refuse a write of more than
  * a step before it is copied. A repeated ONCE must get its stored reply
  * instead. Writes the error into scratch. */
@@ -462,6 +486,7 @@ bool session_submit(struct session *session, uint32_t argc,
                refuse_late(session, command, &once) ||
                refuse_large(session, command, &once, argc, argv) ||
                refuse_unstamped(session, command, argc, argv) ||
+               refuse_save(session, command) ||
                redirect(session, command, argc, argv)) {
         session_refused(session, argv[0]);
     } else if (session_subscribed(session, command, argc, argv, &s->scratch)) {

@@ -184,6 +184,23 @@ class Save(unittest.TestCase):
         self.assertEqual(self.node.call('SAVE'), 'OK')
         self.assertRaisesRegex(Refusal, 'has no RDB file', self.node.call, 'BGSAVE')
         self.assertFalse(self.file.exists())
+        self.expect_refusals(Gateway(self.cluster))
+
+    def expect_refusals(self, gateway):
+        for command in 'SAVE', 'BGSAVE', 'LASTSAVE':
+            self.assertRaisesRegex(Refusal, 'writes no RDB file', gateway.call, command)
+
+    def test_gateway_saves_only_if_one_node_can_be_meant(self):
+        gateway = Gateway(self.cluster)
+        gateway.call('SET', 'k', 'v')
+        self.assertEqual(gateway.call('SAVE'), 'OK')
+        self.assertEqual(self.loaded()('GET', 'k'), b'v')
+        self.assertEqual(gateway.call('LASTSAVE'), self.node.call('LASTSAVE'))
+        two = self.enterContext(Cluster(CTL, PROGRAM, 2))
+        for node in two.nodes:
+            node.options += ['--rdb-file', node.dir.with_suffix('.rdb')]
+        self.expect_refusals(Gateway(two.start()))
+        self.assertEqual(two.nodes[0].call('SAVE'), 'OK')
 
 
 if __name__ == '__main__':
