@@ -79,9 +79,15 @@ int client_open_node(struct conn *conn, struct endpoint *peer,
     return rc == 0 ? conn_ask_info(conn, deadline_ms, out, info) : rc;
 }
 
-static int client_probe(struct conn *conn, const struct endpoint *peer,
-                        struct node_info *out, int64_t deadline_ms,
-                        struct err_info *info)
+/* A node that waits for its cluster reports an id of zeros. */
+static bool has_cluster(const struct node_info *node)
+{
+    return node->cluster_id[strspn(node->cluster_id, "0")] != '\0';
+}
+
+static int client_probe(const struct client *c, struct conn *conn,
+                        const struct endpoint *peer, struct node_info *out,
+                        int64_t deadline_ms, struct err_info *info)
 {
     int64_t limit = clock_now_ms() + CLIENT_PROBE_MS;
     limit = limit < deadline_ms ? limit : deadline_ms;
@@ -92,6 +98,12 @@ static int client_probe(struct conn *conn, const struct endpoint *peer,
         rc = 0;
     } else if (rc != 0) {
         conn_close(conn);
+    } else if (has_cluster(&c->info) &&
+               (has_cluster(out) || out->node_id == 0) &&
+               strcmp(out->cluster_id, c->info.cluster_id) != 0) {
+        conn_close(conn);
+        rc = conn_fail(conn, ERR_CLUSTER, "another cluster answers at",
+                       "to use it, start concordctl again", info);
     }
     if (rc == 0 && race_is_over()) { /* keep the connection of the winner */
         conn_close(conn);
@@ -122,7 +134,7 @@ static void client_follow(struct client *c, const struct node_info *follower,
     if (endpoint_parse(&leader, address, strlen(address), NULL) != 0) {
         return;
     }
-    if (client_probe(&conn, &leader, &said, deadline_ms, info) != 0) {
+    if (client_probe(c, &conn, &leader, &said, deadline_ms, info) != 0) {
         *elsewhere = !endpoint_list_has(&c->endpoints, &leader);
     } else if (said.role == INFO_ROLE_LEADER) {
         client_adopt(c, &conn, &said);
@@ -151,7 +163,7 @@ static bool try_endpoint(struct round *r, size_t at)
     struct node_info said;
     char peer[ENDPOINT_TEXT_MAX];
     bool is_usable = false, elsewhere = false;
-    if (client_probe(&conn, &c->endpoints.items[at], &said, r->deadline_ms,
+    if (client_probe(c, &conn, &c->endpoints.items[at], &said, r->deadline_ms,
                      r->info) != 0) {
         r->refusal = r->info->code == ERR_ACCESS ? *r->info : r->refusal;
         return false;

@@ -10,6 +10,8 @@
  * INFO. The next endpoint is also asked if one is slow (race.h). Only the login
  * and INFO go to several nodes; a command goes to the one that is chosen.
  *
+ * A client stays with the first cluster that it has used.
+ *
  * Retrying: a read always, and so a write with a token (once.h). The token is
  * dropped if the cluster cannot take it, but never after a try that may have
  * been executed. A write without one is retried only if it was certainly not

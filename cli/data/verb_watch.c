@@ -90,6 +90,7 @@ static int ask_members(struct watch *w, redisReply **reply)
         one.items[0] = node->endpoint;
         client_init(&other, &one, true);
         other.db = w->client.db;
+        other.info = w->client.info; /* stay in that cluster */
         int code =
             ask_page(w, &other, clock_now_ms() + CLIENT_READ_TRY_MS, reply);
         if (code == EXIT_CODE_OK) {
