@@ -67,11 +67,6 @@ static uint64_t silence_limit_ms(const struct gateway *g, uint64_t now_ms)
                                                : SILENCE_MIN_MS;
 }
 
-static bool is_of_cluster(const struct gateway *g, const struct node *node)
-{
-    return node->cluster == g->choice.cluster || g->choice.cluster == 0;
-}
-
 static bool leads(const struct node *node, uint64_t now_ms)
 {
     return (node->flags & LINK_LEADS) != 0 &&
@@ -82,8 +77,8 @@ static bool leads(const struct node *node, uint64_t now_ms)
 static bool is_better(const struct gateway *g, const struct node *a,
                       const struct node *b, uint64_t now_ms)
 {
-    if (is_of_cluster(g, a) != is_of_cluster(g, b)) {
-        return is_of_cluster(g, a);
+    if (clusters_rank(g, a) != clusters_rank(g, b)) {
+        return clusters_rank(g, a) > clusters_rank(g, b);
     }
     if (a->term != b->term) {
         return a->term > b->term;
@@ -96,24 +91,6 @@ static bool is_better(const struct gateway *g, const struct node *a,
                : a->heard_ms > b->heard_ms;
 }
 
-/* Whether a node of another cluster replaces the gateway's own, as after a
- * restore: it is an endpoint and has the same name, and no endpoint leads to
- * the own cluster. */
-static bool is_successor(const struct gateway *g, const struct node *node,
-                         uint64_t now_ms)
-{
-    for (const struct node *at = g->nodes; at->is_endpoint; at++) {
-        if (at->cluster == g->choice.cluster &&
-            now_ms - at->status_ms < SILENCE_MAX_MS) {
-            return false;
-        }
-    }
-    return node->is_endpoint && node->cluster != 0 &&
-           node->cluster_name == g->choice.cluster_name &&
-           g->choice.active == NULL &&
-           now_ms - g->choice.served_ms >= SILENCE_MAX_MS;
-}
-
 /* The best node besides the active one; NULL: none is ready. */
 static struct node *best_other(struct gateway *g, uint64_t now_ms)
 {
@@ -123,18 +100,12 @@ static struct node *best_other(struct gateway *g, uint64_t now_ms)
          node++) {
         if (node != g->choice.active && (node->flags & LINK_READY) != 0 &&
             !nodes_is_silent(g, node) &&
-            (is_of_cluster(g, node) || is_successor(g, node, now_ms)) &&
+            clusters_rank(g, node) != CLUSTER_IGNORED &&
             (best == NULL || is_better(g, node, best, now_ms))) {
             best = node;
         }
     }
     return best;
-}
-
-static void adopt_status(struct choice *x)
-{
-    x->cluster = x->active->cluster != 0 ? x->active->cluster : x->cluster;
-    x->request_max = x->active->request_max;
 }
 
 static void activate(struct gateway *g, struct node *node, const char *reason)
@@ -146,7 +117,7 @@ static void activate(struct gateway *g, struct node *node, const char *reason)
                   "node_chosen address=%s term=%" PRIu64 " leads=%s reason=%s",
                   node->address, node->term,
                   (node->flags & LINK_LEADS) != 0 ? "yes" : "no", reason);
-    if (!is_of_cluster(g, node)) {
+    if (clusters_is_other(g, node)) {
         node_io_event(&g->io.base, EVENT_WARN, "cluster_changed address=%s",
                       node->address);
         LIST_FOR_EACH (struct caller, c, &g->callers.all, entry.link) {
@@ -161,8 +132,8 @@ static void activate(struct gateway *g, struct node *node, const char *reason)
     }
     g->stats.n_failovers += g->choice.request_max != 0;
     g->choice.active = node;
-    g->choice.cluster_name = node->cluster_name;
-    adopt_status(&g->choice);
+    g->choice.request_max = node->request_max;
+    clusters_adopt(g, node);
     choice_note_time(g);
     callers_wake_all(g);
     nodes_ping(g, node); /* its answer lists the members */
@@ -210,7 +181,9 @@ static void choose(struct gateway *g)
     if (best == NULL) {
         return;
     }
-    if (lags) {
+    if (clusters_is_other(g, best)) {
+        activate(g, best, "cluster");
+    } else if (lags) {
         if (!delays_move(g, stay_ms, now_ms)) {
             activate(g, best, "lag");
         }
@@ -241,8 +214,11 @@ void choice_note_status(struct gateway *g, struct node *node)
 {
     struct node *active = g->choice.active;
 
-    if (node == active) {
-        adopt_status(&g->choice);
+    clusters_note_status(g, node);
+    if (clusters_is_other(g, node)) {
+        active = NULL; /* its terms are unrelated */
+    } else if (node == active) {
+        g->choice.request_max = node->request_max;
     }
     /* The silence of a leader is excused while a follower reports it too. */
     if ((node->flags & LINK_LEADER_SILENT) != 0 && active != NULL &&
@@ -250,7 +226,7 @@ void choice_note_status(struct gateway *g, struct node *node)
         active->record.excused_ms = node->heard_ms;
     }
     /* A leader that is cut off from its followers still answers. */
-    if (active != NULL && is_of_cluster(g, node) && node->term > active->term &&
+    if (active != NULL && node->term > active->term &&
         (node->flags & LINK_LEADS) == 0 &&
         node->term != g->choice.sought_term) {
         g->choice.sought_term = node->term;
@@ -303,8 +279,7 @@ static bool needs_new_connection(const struct gateway *g,
                                  const struct node *node, uint64_t now_ms)
 {
     return (!frames_has_budget(node) && !has_calls(g, node)) ||
-           (node->state == NODE_UP && node->cluster != 0 &&
-            !is_of_cluster(g, node) &&
+           (node->state == NODE_UP && clusters_is_other(g, node) &&
             now_ms - node->opened_ms >= OTHER_CLUSTER_MS);
 }
 

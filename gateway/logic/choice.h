@@ -13,6 +13,7 @@
  *   replace it, or know that it is busy.
  * - distance, lag: see route.h. These replace the first two reasons while
  *   --route nearest uses a follower.
+ * - cluster: its cluster takes the place of the own one; see clusters.h.
  *
  * A move loses the replies to calls that cannot be repeated, such as a transfer
  * of leadership. So for leader and lag, it waits up to STAY_MS for these
@@ -46,10 +47,8 @@ struct choice {
     uint64_t stay_ms;    /* when a delayed move is due; 0: there is none */
     /* The raised limit of silence after a recent move, and when it ends. */
     uint64_t silence_ms, silence_until_ms;
-    /* What the last active node has reported; 0: unknown. */
-    uint64_t cluster, request_max;
-    uint64_t cluster_name; /* its hash */
-    uint64_t sought_term;  /* the last whose leader had no link yet */
+    uint64_t request_max; /* of the last active node; 0: unknown */
+    uint64_t sought_term; /* the last whose leader had no link yet */
 };
 
 /* What the choice of a node records about each one. */

@@ -20,6 +20,7 @@ struct gateway *gateway_new(const struct gateway_options *options,
                               .closes_overdue = options->wait_ms == 0,
                               .io = *io};
         ticker_init(g);
+        clusters_init(g);
         choice_init(g);
     }
     return g;

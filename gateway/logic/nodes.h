@@ -10,6 +10,7 @@
 #define GATEWAY_LOGIC_NODES_H
 
 #include "gateway/logic/choice.h"
+#include "gateway/logic/clusters.h"
 #include "gateway/logic/frames.h"
 #include "gateway/logic/route.h"
 
@@ -27,6 +28,8 @@ struct node {
     bool is_detailed; /* it has sent LINK_OPTIONS: release 0.6 or later */
     bool is_stalled;  /* it reports that its leader commits nothing */
     uint64_t idle_timeout_ms;
+    uint64_t origin;     /* of its cluster; 0: none */
+    int64_t restored_ms; /* when that was restored, by gateway_real_ms */
     uint64_t heard_ms, status_ms; /* of its last bytes; of its last status */
     bool is_asked;                /* a ping is unanswered, since asked_ms */
     uint64_t asked_ms;
@@ -36,6 +39,7 @@ struct node {
     uint64_t opened_ms;
     uint64_t retry_ms, delay_ms;
     bool has_logged_failure; /* its present failure is in the server log */
+    struct clusters_record clusters;
     struct choice_record record;
     struct route_record route;
 };
@@ -64,7 +68,8 @@ void nodes_free(struct gateway *g);
 struct bytes nodes_begin_input(const struct gateway *g, struct node *node,
                                struct bytes data);
 bool nodes_end_input(struct node *node, struct bytes rest);
-void nodes_note_options(struct node *node, const struct link_head *head);
+void nodes_note_options(const struct gateway *g, struct node *node,
+                        const struct link_head *head, struct bytes body);
 /* Record a LINK_STATUS. That of the active node also updates the members. */
 void nodes_note_status(struct gateway *g, struct node *node,
                        const struct link_head *head, struct bytes body);

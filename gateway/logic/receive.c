@@ -168,7 +168,7 @@ static struct bytes take_frames(struct gateway *g, struct node *node,
             nodes_note_status(g, node, &head, body);
             choice_note_status(g, node);
         } else if (head.kind == LINK_OPTIONS) {
-            nodes_note_options(node, &head);
+            nodes_note_options(g, node, &head, body);
         } else if (head.kind == LINK_DELAY) {
             route_note_delay(g, node, &head);
         } else if (node == g->choice.active) {

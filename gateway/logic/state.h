@@ -67,8 +67,9 @@ struct gateway {
     struct returns_total returns;
     struct tracked_index cached; /* cached.c */
     struct redirect_table redirects;
-    struct choice choice; /* which node is active: gets all calls */
-    struct route route;   /* for --route nearest */
+    struct clusters clusters; /* which cluster is the own one */
+    struct choice choice;     /* which node is active: gets all calls */
+    struct route route;       /* for --route nearest */
     struct failover failover;
     struct attachment_table attachments;
     struct window window; /* what is unanswered on the link */

@@ -51,6 +51,14 @@ enum {
      * is looked up again like that of a node that is down. */
     OTHER_CLUSTER_MS = CONNECT_MAX_MS,
 
+    /* ---- the own cluster (clusters.h) ---- */
+    /* At the start, wait this long for the endpoints that could outnumber those
+     * that have answered. */
+    START_MS = 1000,
+    /* A restore may be prepared while the old cluster serves: the image allows
+     * 10 minutes (dropin/restore.h). The rest is for clocks that differ. */
+    RESTORE_EARLY_MS = 15 * 60 * 1000,
+
     /* ---- the nearest node (route.h) ---- */
     /* Less than the round trip between two zones; more than its noise in one.
      */

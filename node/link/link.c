@@ -168,24 +168,42 @@ bool links_await_subscribers(const struct core *s)
     return false;
 }
 
+/* The last origin that could be read from the store. */
+static struct origin_record origin_of(struct core *s)
+{
+    if (s->replica != NULL && machine_is_committed(s->machine)) {
+        s->links->origin = origin_record_get(machine_store(s->machine));
+    }
+    return s->links->origin;
+}
+
 static void put_options(struct link *l, const struct link_head *h)
 {
     struct core *s = l->carrier->core;
     uint64_t idle_ms = s->options.idle_timeout_ms;
     bool is_stalled = s->replica != NULL && replica_is_stalled(s->replica);
+    struct origin_record origin = origin_of(s);
+    uint8_t body[sizeof(uint64_t) + sizeof(uint32_t)];
+    struct byte_writer w = byte_writer(body, sizeof body);
 
     /* A gateway reports LINK_DETAILED from release 0.6 on. */
     if ((h->flags & LINK_DETAILED) != 0 &&
         (!l->is_detailed || l->idle_timeout_ms != idle_ms ||
-         l->is_stalled != is_stalled)) {
+         l->is_stalled != is_stalled || l->restored_ms != origin.restored_ms)) {
+        uint64_t age_ms =
+            number_excess(s->io.clock_ms(s->io.ctx), origin.restored_ms);
+
         l->is_detailed = true;
         l->idle_timeout_ms = idle_ms;
         l->is_stalled = is_stalled;
+        l->restored_ms = origin.restored_ms;
+        byte_put_u64(&w, origin.cluster);
+        byte_put_u32(&w, (uint32_t)(age_ms / 1000));
         link_put(l,
                  (struct link_head){.kind = LINK_OPTIONS,
                                     .flags = is_stalled ? LINK_STALLED : 0,
                                     .number = idle_ms},
-                 (struct bytes){NULL, 0});
+                 (struct bytes){body, origin.cluster != 0 ? sizeof body : 0});
     }
 }
 

@@ -13,6 +13,7 @@
 #ifndef NODE_LINK_LINK_H
 #define NODE_LINK_LINK_H
 
+#include "node/command/origin.h"
 #include "node/command/user.h"
 #include "node/link/delay.h"
 #include "node/link/gateways.h"
@@ -48,6 +49,7 @@ struct link {
     bool has_subscribed;          /* it has carried a subscriber; see moves.h */
     uint64_t idle_timeout_ms;     /* of the last LINK_OPTIONS */
     bool is_stalled;              /* likewise */
+    uint64_t restored_ms;         /* likewise */
     char user[USER_NAME_MAX + 1]; /* of the first login */
     struct stamp stamp;           /* the session and the epoch */
     struct request *change;       /* of the session, in progress; or NULL */
@@ -68,7 +70,8 @@ struct links {
     struct moves moves;
     struct delay delay;
     struct list all;
-    uint64_t cluster;               /* 0: unknown */
+    uint64_t cluster; /* 0: unknown */
+    struct origin_record origin;
     uint64_t kept_bytes, count_ms;  /* stored replies; when to count again */
     uint64_t n_sessions;            /* at that count */
     uint64_t ready_term, settle_ms; /* see links_await_subscribers */

@@ -8,6 +8,7 @@
 
 #include "cli/output/clock.h"
 #include "cli/verb/moment.h"
+#include "node/command/origin.h"
 #include "node/store/replies.h"
 #include "node/snapshots/restore.h"
 #include "node/store/source.h"
@@ -297,7 +298,10 @@ int new_node_write(const char *dir, const struct new_node *node,
         store_begin_revisions(s->store, node->restored_ms) != 0) {
         return err_set(info, ERR_NOMEM, "no memory for the state");
     }
-    if (end_move(s->store) != 0) {
+    /* A snapshot of the first format cannot hold the origin. */
+    if (end_move(s->store) != 0 ||
+        (store_has_collections(s->store) &&
+         origin_record_set(s->store, s->cluster_id, node->restored_ms) != 0)) {
         return err_set(info, ERR_NOMEM, "no memory for the state");
     }
     rv = write_snapshots(snapshots, node, s, info);

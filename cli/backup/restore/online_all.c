@@ -10,6 +10,7 @@
 #include "cli/output/clock.h"
 #include "cli/verb/moment.h"
 #include "node/command/notify.h"
+#include "node/command/origin.h"
 #include "node/command/user.h"
 #include "node/resp/resp.h"
 
@@ -245,8 +246,9 @@ static int begin(struct online *o, uint64_t run)
     struct store *store = o->state.store;
 
     /* Clients may hold the revisions of writes that the backup lacks. */
-    if (store_revision(store) != 0 &&
-        store_begin_revisions(store, moment_now_ms()) != 0) {
+    if ((store_revision(store) != 0 &&
+         store_begin_revisions(store, moment_now_ms()) != 0) ||
+        origin_record_set(store, o->state.cluster_id, moment_now_ms()) != 0) {
         return move_fail(&o->move, EXIT_CODE_REFUSED, "out of memory");
     }
     const uint64_t numbers[] = {o->move.state.run, run, o->n_missing,

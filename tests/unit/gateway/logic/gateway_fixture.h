@@ -68,6 +68,7 @@ static inline void open_gateway_with(bool uses_nearest)
                     &io);
     (void)gateway_add_endpoint(gateway, "n0:1");
     (void)gateway_add_endpoint(gateway, "n1:1");
+    gateway->clusters.start_end_ms = 0; /* use the first node that answers */
     gateway_check_flush(gateway);
 }
 

@@ -1,40 +1,6 @@
 /* The choice of the active node. */
 #include "tests/unit/gateway/logic/link_fixture.h"
 
-static void test_gateway_cluster_with_another_name_is_ignored(void **state)
-{
-    (void)state;
-    put_status(0, LEADS, 1);
-    gateway_node_failed(gateway, 0, "closed");
-    wait_until(now_ms + WAIT_MS);
-    cluster++;
-    cluster_name++;
-    put_status(1, LEADS, 1);
-    assert_null(gateway->choice.active);
-    cluster_name--;
-    put_status(1, LEADS, 1);
-    assert_int_equal(active(), 1);
-}
-
-static void
-test_gateway_stays_while_an_endpoint_leads_to_its_cluster(void **state)
-{
-    unsigned n_redials = 0;
-
-    (void)state;
-    put_status(0, LEADS, 1);
-    gateway_node_failed(gateway, 0, "closed");
-    for (uint64_t end_ms = now_ms + WAIT_MS; now_ms < end_ms; tick()) {
-        n_redials += gateway->nodes[1].state == NODE_CONNECTING;
-        put_status(0, LINK_TRUSTED, 1);
-        cluster++;
-        put_status(1, LEADS, 1);
-        cluster--;
-        assert_null(gateway->choice.active);
-    }
-    assert_true(n_redials > 10);
-}
-
 /* Node 0 leads and stays silent. Node 1 answers each ping. Returns the time
  * until the gateway moves to node 1. stall_ms: for this time, node 1 does not
  * hear from the leader either. */
@@ -164,8 +130,6 @@ static void test_gateway_newer_term_connects_to_a_restarted_node(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(test_gateway_cluster_with_another_name_is_ignored),
-        TEST(test_gateway_stays_while_an_endpoint_leads_to_its_cluster),
         TEST(test_gateway_unreachable_leader_is_left),
         TEST(test_gateway_newer_term_connects_to_a_restarted_node),
         TEST(test_gateway_stall_of_the_leader_is_ignored),
