@@ -96,6 +96,22 @@ static bool has_moved(const struct move *m)
     return volume_has(m->record) || volume_has(m->moved);
 }
 
+int growth_check_variables(const char *data_dir, struct err_info *info)
+{
+    struct move m;
+    int rc = open_move(&m, data_dir, info);
+    const char *endpoints = rc == 0 ? recorded(&m, GROWTH_ENDPOINTS) : NULL;
+
+    if (endpoints == NULL || is_set(GROWTH_ENDPOINTS) ||
+        is_set("CONCORDKV_JOIN")) {
+        return rc;
+    }
+    return err_set(info, ERR_INVALID,
+                   "this service would begin an empty database after the loss "
+                   "of its volume; start it with " GROWTH_ENDPOINTS "=%.380s",
+                   endpoints);
+}
+
 int growth_load(const char *data_dir, struct err_info *info)
 {
     static const char *const names[] = {GROWTH_ENDPOINTS, GROWTH_TLS,
@@ -239,7 +255,8 @@ static bool has_rdb_to_restore(const struct move *m)
            file_path(path, m->dir, names.rdb) == 0 && access(path, F_OK) == 0;
 }
 
-static int admit_node(const struct move *m, struct err_info *info)
+static int admit_node(const struct move *m, const struct launch *l,
+                      struct err_info *info)
 {
     const char *sign = volume_has(m->record) ? m->record : m->moved;
     bool has_both = volume_has(m->record) && volume_has(m->moved);
@@ -252,6 +269,12 @@ static int admit_node(const struct move *m, struct err_info *info)
             "the data may have moved to the nodes of CONCORDKV_JOIN: "
             "set CONCORDKV_ENDPOINTS; to begin a new node instead, "
             "start once without CONCORDKV_JOIN");
+    }
+    if (is_set("CONCORDKV_JOIN") &&
+        launch_option(l, "--listen-peer", NULL)[0] == '\0') {
+        return err_set(info, ERR_INVALID,
+                       "CONCORDKV_JOIN needs the CONCORDKV_CLUSTER_SECRET of "
+                       "those nodes");
     }
     if (!has_moved(m)) {
         return 0;
@@ -322,5 +345,5 @@ int growth_admit(const char *data_dir, const struct launch *l,
         return rc;
     }
     return l->is_gateway ? admit_gateway(&m, l->password, info)
-                         : admit_node(&m, info);
+                         : admit_node(&m, l, info);
 }

@@ -19,6 +19,10 @@
 
 #include "dropin/launch.h"
 
+/* The record is lost with the volume, so a variable must show the move too.
+ * Call it before growth_load. Errors: ERR_INVALID. */
+int growth_check_variables(const char *data_dir, struct err_info *info);
+
 /* Set the environment variables of the record, such as CONCORDKV_ENDPOINTS,
  * except those that have a value. Does nothing without a record. */
 int growth_load(const char *data_dir, struct err_info *info);
@@ -26,7 +30,7 @@ int growth_load(const char *data_dir, struct err_info *info);
 /* Return 0 if this node or gateway may start. For a gateway, complete a move,
  * which forks, and set its variables. Call growth_load first.
  * Errors: ERR_EXISTS a new node would follow a move, or data_dir is not of the
- * recorded cluster; ERR_LOCKED the node still runs. */
+ * recorded cluster; ERR_LOCKED the node still runs; ERR_INVALID. */
 int growth_admit(const char *data_dir, const struct launch *l,
                  struct err_info *info);
 

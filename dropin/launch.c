@@ -200,7 +200,6 @@ static void plan_peers(struct launch *l)
     }
     listen = listen != NULL ? listen : "0.0.0.0:7379";
     add(l, "--listen-peer", listen);
-    add(l, "--join", ""); /* only growth_admit uses CONCORDKV_JOIN */
     /* Otherwise the node would keep the loopback address of its first start. */
     add(l, "--advertise-peer", advertise != NULL ? advertise : listen);
 }

@@ -96,6 +96,7 @@ static int run(int argc, char **argv, struct err_info *info)
         return err_set(info, ERR_IO, "cannot use dir: %s", strerror(errno));
     }
     rc = restore_resume(dir, info);
+    rc = rc != 0 ? rc : growth_check_variables(data, info);
     /* If `concordctl grow` has moved the data to a cluster, use its
      * endpoints. */
     rc = rc != 0 ? rc : growth_load(data, info);

@@ -78,6 +78,7 @@ def measure(root: Path, n_keys: int) -> Iterator[tuple[str, float]]:
         for node in nodes:
             node.DEFAULTS = ()
             node.start(env={**os.environ, **SECRET})
+        grown = {**SECRET, 'CONCORDKV_JOIN': ','.join(node.peer for node in nodes)}
 
         def grow() -> None:
             Ctl(CTL, at=[service])('grow', ','.join(n.address for n in nodes))
@@ -92,9 +93,9 @@ def measure(root: Path, n_keys: int) -> Iterator[tuple[str, float]]:
             'replace Redis': lambda: service.restart(LAUNCHER),
             'SAVE': lambda: service.call('SAVE'),
             'grow: the first restart':
-                lambda: service.restart(LAUNCHER, CONCORDKV_LISTEN_PEER=service.peer, **SECRET),
+                lambda: service.restart(LAUNCHER, CONCORDKV_LISTEN_PEER=service.peer, **grown),
             'grow: concordctl grow': grow,
-            'grow: the second restart': lambda: service.restart(LAUNCHER),
+            'grow: the second restart': lambda: service.restart(LAUNCHER, **grown),
             'go back': go_back}
         client.start()
         client.settle()

@@ -145,6 +145,10 @@ def restore_s(args: argparse.Namespace, cluster: Cluster, backup: Path) -> float
 
 def measure_build(args: argparse.Namespace, programs: Path) -> Sample:
     with storage_common.cluster(args.port, programs, *PATIENT, ids=(1,)) as cluster:
+        only, = cluster.nodes
+        only.stop()
+        only.start('--join', only.peer)  # so that it accepts a follower
+        cluster.ctl('wait-healthy')
         with cluster.steady_leader() as leader:
             load(leader, 'fill', count=args.keys)
             found = {BASE: base_s(leader)}

@@ -434,7 +434,7 @@ static void check_files(struct doctor *d)
 
 static void check_join(struct doctor *d)
 {
-    if (has_peer_port(d) && !d->is_dropin_node) {
+    if (d->view.n_nodes > 1) {
         require_option(d, "join",
                        "restart with it, so that empty nodes never begin a "
                        "second cluster; see docs/RECOVERY.md");

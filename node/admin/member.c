@@ -19,12 +19,29 @@
 #include "node/resp/number.h"
 #include "node/resp/resp.h"
 #include "node/session/reply.h"
+#include "node/wire/founding.h"
 
 struct member_request {
     struct question question;
     char address[ADDRESS_TEXT_MAX + 1];
     char refusal[ERR_MESSAGE_MAX]; /* the last one; "": none */
 };
+
+/* See node/daemon/alone.h. */
+static int refuse_alone(const struct core *s, const char *address,
+                        struct err_info *info)
+{
+    struct cluster_member added = {0};
+    struct replica_status status;
+    struct address parsed;
+
+    if (address_parse(address, &parsed, info) != 0) {
+        return ERR_INVALID;
+    }
+    snprintf(added.address, sizeof added.address, "%s", address);
+    replica_status(s->replica, &status);
+    return founding_refuse_alone(status.id, &added, 1, info);
+}
 
 static int execute(struct core *s, uint64_t from, const struct wire_question *q,
                    struct err_info *info)
@@ -40,6 +57,9 @@ static int execute(struct core *s, uint64_t from, const struct wire_question *q,
     }
     if (q->text.size > 0) {
         memcpy(address, q->text.data, q->text.size);
+    }
+    if (change.operation == MEMBER_ADD && s->options.founds_alone) {
+        return refuse_alone(s, address, info);
     }
     return replica_change_member(s->replica, &change, info);
 }

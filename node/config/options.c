@@ -59,8 +59,9 @@ const struct flag config_options[] = {
         START, "initial-cluster", initial_cluster, "list", "", 0,
         "List the first members with their peer addresses, the same on every "
         "node: 1=host:port,2=host:port,3=host:port. They begin a cluster when "
-        "all are up and empty. Later starts use it only to find nodes that "
-        "have moved. Empty means this node alone.")},
+        "all are up and empty. Later starts use it to find nodes that have "
+        "moved. Empty means this node alone, which needs join to have other "
+        "members.")},
     {TEXT(START, "join", join, "list", "", 0,
           "Never begin a cluster: if the data directory is empty, contact "
           "these members, host:port,host:port, and wait to be added. Give "

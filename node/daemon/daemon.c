@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "node/daemon/private.h"
+#include "node/daemon/alone.h"
 #include "node/daemon/file_system.h"
 #include "node/daemon/memory_holder.h"
 #include "node/daemon/own_files.h"
@@ -227,6 +228,7 @@ static void tick(uv_timer_t *timer)
             daemon_events_sync(d);
         }
         daemon_peers_sync(d);
+        daemon_alone_watch(d);
         daemon_observe(d);
         daemon_measure_traffic(d);
         saver_tick(d);
@@ -502,8 +504,10 @@ static int open_all(struct daemon *d, struct config *config,
     server_log_init(member_number(d->dir.identity.node_id),
                     event_level_named(config->log_level));
     d->self.run = d->io.random(d) | 1;
-    rc = protection_check(config, d->has_password, config->allow_unprotected,
-                          info);
+    rc = daemon_alone_check(d, info);
+    rc = rc == 0 ? protection_check(config, d->has_password,
+                                    config->allow_unprotected, info)
+                 : rc;
     rc = rc == 0 ? daemon_standing_open(d, info) : rc;
     rc = rc == 0 ? open_replica(d, info) : rc;
     rc = rc == 0 ? poll_log(d, info) : rc;

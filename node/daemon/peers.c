@@ -17,8 +17,8 @@ static void warn_if_alone(struct daemon *d)
     if (s.n_servers == 1 && d->self.restored_ms == 0 &&
         (c->n_contacts > 0 || c->n_moved > 1)) {
         server_log_event(EVENT_WARN,
-                         "node_alone error=\"it has the data of a cluster of "
-                         "one; to join another, empty its data directory\"");
+                         "node_alone error=\"it is the only member of its "
+                         "cluster, and joins no other; add members to it\"");
     }
 }
 

@@ -55,6 +55,9 @@ struct service_options {
     enum face face; /* the kind of server that the client ports appear to be */
     bool protected_mode; /* without a password, accept only loopback clients */
     bool users_need_password; /* without one, refuse ACL SETUSER */
+    /* With an empty directory, the node's settings would found a cluster of
+     * one. Such a node must stay the only member (node/daemon/alone.h). */
+    bool founds_alone;
     /* How long a request may wait for a leader and a majority. */
     unsigned request_timeout_ms;
     /* request_timeout_ms has its default, so in a cluster with one voter a

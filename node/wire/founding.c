@@ -4,6 +4,7 @@
  * The plan is a checksum of the cluster's name and its initial members. */
 #include "node/wire/founding.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "node/wire/admission.h"
@@ -193,4 +194,23 @@ void founding_try(struct founding *f, const struct handshake_node *self)
     byte_put_u64(&w, sum.high);
     f->cluster.founders = f->seen;
     f->state = FOUNDING_DECIDED;
+}
+
+int founding_refuse_alone(uint64_t id, const struct cluster_member *members,
+                          unsigned n, struct err_info *info)
+{
+    enum { LIST_BYTES = 160 }; /* so that the message is not cut off */
+    char list[ADDRESS_TEXT_MAX + 1] = "";
+    size_t used = 0;
+
+    for (unsigned i = 0; i < n; i++) {
+        if (i == 0 || used + strlen(members[i].address) < LIST_BYTES) {
+            used += (size_t)snprintf(list + used, sizeof list - used, "%s%s",
+                                     i > 0 ? "," : "", members[i].address);
+        }
+    }
+    return err_set(info, ERR_INVALID,
+                   "node %llu would begin a second cluster after the loss of "
+                   "its disk; restart it with --join=%s or CONCORDKV_JOIN=%s",
+                   member_number(id), list, list);
 }

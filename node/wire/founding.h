@@ -84,4 +84,10 @@ uint64_t founding_missing(const struct founding *f,
  * confirmed. */
 void founding_try(struct founding *f, const struct handshake_node *self);
 
+/* Refuse a node whose settings would found a cluster of one. The message names
+ * the --join that it needs: those of the n members that fit. Returns
+ * ERR_INVALID. */
+int founding_refuse_alone(uint64_t id, const struct cluster_member *members,
+                          unsigned n, struct err_info *info);
+
 #endif

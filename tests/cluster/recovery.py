@@ -440,6 +440,9 @@ class Recovery(unittest.TestCase):
 
     def test_cluster_that_began_with_one_node_repairs_it(self):
         a, b, c = self.cluster(3, n_initial=1)
+        a.stop()
+        a.options += ['--join', b.peer]
+        self.agree(a.start())
         for node in (b, c):
             until(lambda: node.peer in self.ctl('member', 'list', at=[a]))
             self.ctl('member', 'add', node.peer, at=[a])

@@ -614,7 +614,7 @@ class Follow(unittest.TestCase):
         secret = self.c.dir / 'secret'
         secret.write_text(os.urandom(32).hex())
         voter.stop()
-        voter.options += ['--cluster-secret-file', secret]
+        voter.options += ['--cluster-secret-file', secret, '--join', voter.peer]
         self.c.start()
         standby = self.enterContext(Node(SERVER, self.c.dir, 2, '--join', voter.peer,
                                          '--cluster-secret-file', secret)).start()

@@ -49,6 +49,7 @@ class Growth(unittest.TestCase):
         self.ctl = Ctl(CTL, '--timeout', WAIT_S, at=[self.service],
                        env={'CONCORDKV_PASSWORD': PASSWORD})
         self.tls = None
+        self.join = ','.join(node.peer for node in self.nodes)
 
     def launch(self, **variables):
         """Start or restart the service, and return whether it serves."""
@@ -114,6 +115,9 @@ class Growth(unittest.TestCase):
         self.serves(CLUSTER_SECRET=SECRET)
         for node in self.nodes:
             self.start_node(node)
+        self.assertIn(f'CONCORDKV_JOIN={self.nodes[0].peer}', self.ctl('grow', self.named, code=3))
+        self.assertEqual(self.members(), {1: 'voter'})
+        self.serves(CLUSTER_SECRET=SECRET, JOIN=self.join)
         replies, done = [], threading.Event()
 
         def count():
@@ -138,25 +142,50 @@ class Growth(unittest.TestCase):
         self.assertEqual(self.members(), {1: 'learner', 11: 'voter', 12: 'voter', 13: 'voter'})
 
         second = subprocess.run(self.service.command(), capture_output=True, text=True,
-                                timeout=WAIT_S)
+                                timeout=WAIT_S, env={**os.environ, 'CONCORDKV_JOIN': self.join})
         self.assertIn('still runs', second.stderr)
-        self.serves()  # without any variable
+        self.is_refused(f'CONCORDKV_ENDPOINTS={self.named}\n')
+        self.serves(ENDPOINTS=self.named)
         self.assertIn('gateway_started', self.service.logged())
         self.assertEqual(self.members(at=self.nodes), dict.fromkeys((11, 12, 13), 'voter'))
         self.assertIn('already', self.ctl('grow', self.named, at=self.nodes))
         # The state of a start that was killed after it had removed the member.
         self.service.kill()
         self.moved.rename(self.folder)
-        self.serves()
+        self.serves(JOIN=self.join)
         self.assertFalse(self.folder.exists())
         shutil.rmtree(self.moved)
-        self.serves()
+        self.serves(JOIN=self.join)
         leader = self.ctl('leader --address', at=self.nodes).strip()
         next(node for node in self.nodes if node.address == leader).kill()
         self.check_logins()
         self.assertEqual(self.call('GET', 'n'), str(len(replies)))
         self.folder.mkdir()
-        self.is_refused('is not of the cluster')
+        self.is_refused('is not of the cluster', JOIN=self.join)
+
+    def test_service_restarts_after_each_change_and_never_begins_again(self):
+        variables = {'CLUSTER_SECRET': SECRET, 'JOIN': self.join}
+        self.serves()
+        self.fill()
+        self.serves(**variables)
+        for node in self.nodes:
+            self.start_node(node)
+        for words in (*(('add', node.peer) for node in self.nodes),
+                      *(('promote', node.number) for node in self.nodes)):
+            self.ctl('member', *words)
+            self.serves(**variables)
+            self.ctl('wait-healthy')
+            self.check_logins()
+        self.is_refused(f'CONCORDKV_JOIN={self.join}\n', CLUSTER_SECRET=SECRET)
+        self.is_refused('needs the CONCORDKV_CLUSTER_SECRET', JOIN=self.join)
+        for node in self.nodes:
+            node.kill()
+        shutil.rmtree(self.folder)
+        (self.service.dir / 'dump.rdb').unlink(missing_ok=True)
+        self.is_refused('set CONCORDKV_ENDPOINTS', **variables)
+        self.folder.mkdir()
+        self.serves(**variables)
+        self.assertRaisesRegex(Refusal, 'has no data', self.call, 'SET', 'order', 'lost')
 
     def test_node_that_does_not_fit_is_rejected_before_any_change(self):
         self.is_refused('without CONCORDKV_JOIN', CLUSTER_SECRET=SECRET, JOIN=self.nodes[0].peer)
@@ -186,7 +215,6 @@ class Growth(unittest.TestCase):
         self.assertFalse(self.record.exists())
         self.service.options += '--requirepass', ''
         self.serves(CLUSTER_SECRET=SECRET, JOIN=odd.peer)
-        self.assertNotIn('node_alone', self.service.logged())
         first = self.nodes[0]
         self.start_node(first, '--listen-client', f'0.0.0.0:{first.port}', '--allow-unprotected',
                         'yes', password='')
@@ -210,8 +238,9 @@ class Growth(unittest.TestCase):
         self.tls.load_cert_chain(cert, key)
         self.ctl.words += '--cacert', 'tls/ca.crt', '--cert', cert, '--key', key
         self.ctl.how['cwd'] = self.dir
-        self.serves(CLUSTER_SECRET=SECRET)
+        self.serves()
         self.fill()
+        self.serves(CLUSTER_SECRET=SECRET, JOIN=self.join)
         verifies = ['--tls-client-ca-file', ca]
         fits = [*options, *verifies, '--tls-client-login', 'no']
         for node in self.nodes[1:]:
@@ -224,7 +253,7 @@ class Growth(unittest.TestCase):
         until(lambda: 'TLS_CLIENT_LOGIN' in self.ctl('grow --timeout 1', self.named, code=3))
         self.start_node(self.nodes[0], *fits)
         self.ctl('grow', self.named)
-        self.serves()
+        self.serves(JOIN=self.join)
         self.check_logins()
         self.assertEqual([*self.members(at=self.nodes)], [11, 12, 13])
 

@@ -101,15 +101,12 @@ def test_founding_twice_with_equal_options_gives_two_ids(c):
 def test_first_node_with_a_lost_disk_waits_and_is_replaced(c):
     first, *rest = grown(c)
     c.lose_disk(first)
-    first.options['bootstrap-wait-ms'] = LONG_WAIT_MS
-    c.start(first)
-    c.until_listed(first)
-    c.expect_out_of_service(first, 'waiting')
-    c.stop(first, *rest)
-    first.options['bootstrap-wait-ms'] = 0  # it has met the cluster, so it never founds one
+    c.stop(*rest)
+    first.options['bootstrap-wait-ms'] = 0
     c.start(first)
     expect_no_cluster(c, first)
     c.start(*rest)
+    c.until_listed(first)
     c.ctl('member', 'replace', 1)
     c.settle()
 
@@ -155,6 +152,7 @@ def test_founding_out_of_reach_halts_at_first_contact(c):
 
 def test_join_wins_over_the_initial_cluster(c):
     first, = c.found(1)
+    c.prepare_growth()
     new = c.new_machine(2, join=first.peer, bootstrap_wait_ms=0)
     new.options['initial-cluster'] = member_list([new])
     c.stop(first)
@@ -367,6 +365,7 @@ def test_seventy_members_in_one_term_all_write(c):
     def change(*words):
         c.until(lambda: first.call('CONCORDKV', 'MEMBER', *words), f'{words} is accepted')
     first, = c.found(1)
+    c.prepare_growth()
     machines = [c.new_machine(0, **c.joining()) for _ in range(10)]
     for base in range(2, 72, len(machines)):
         for number, machine in enumerate(machines, base):

@@ -150,7 +150,7 @@ class Cluster(contextlib.AbstractContextManager):
 
     def start(self, *machines, client=True):
         for machine in machines:
-            machine.program = self.programs.server
+            machine.program, machine.is_old = self.programs.server, self.programs.is_old
             self.note(f'start {machine.label}: {" ".join(machine.command())}')
             machine.start()
             if client:
@@ -211,8 +211,19 @@ class Cluster(contextlib.AbstractContextManager):
                                for row in self.ask('member', 'list')),
                    f'{machine} is listed as waiting')
 
+    def prepare_growth(self):
+        """Give the only member --join, if it needs that to gain another."""
+        for machine in [m for m in self.members if m.founds_alone()]:
+            machine.options['join'] = machine.peer
+            if machine.process is not None and not self.programs.is_old:
+                has_client = machine in self.clients
+                self.stop(machine, how=signal.SIGTERM)
+                self.start(machine, client=has_client)
+                self.write(machine)
+
     def add(self, machine):
         """Make a running, empty node a voter."""
+        self.prepare_growth()
         if self.programs.is_old:
             self.until_listed(machine)
         self.until(machine.info, f'{machine} answers')

@@ -28,12 +28,21 @@ class Machine(Node):
     def __init__(self, root, label, number):
         super().__init__(None, root, number, label=label)
         self.options = {}  # its usual options, without the dashes
+        self.is_old = False  # its program lacks --join
         self.wrapper = []  # a command that executes the node
         self.history = None  # the history that its clients expect
 
     def flags(self):
         options = {'listen-http': self.http, 'snapshot-log-bytes': '1m', **self.options}
+        if self.is_old:
+            options.pop('join', None)
         return [word for name, value in options.items() for word in (f'--{name}', value)]
+
+    def founds_alone(self):
+        """Return whether its options would begin a cluster of one on an empty disk."""
+        items = self.options.get('initial-cluster', f'{self.number}=').split(',')
+        return 'join' not in self.options and [item.partition('=')[0] for item in items] == [
+            str(self.number)]
 
     def command(self):
         return [*self.wrapper, *super().command()]

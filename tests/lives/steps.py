@@ -136,6 +136,7 @@ def restart(c, rng):
 
 @step(lambda c: len(c.members) < VOTERS_MAX, weight=1.5)
 def grow(c, rng):
+    c.prepare_growth()
     if either(rng):
         c.ctl('compact')  # the snapshots then lack the new members
     for _ in range(2 if len(c.members) == 1 else rng.randint(1, VOTERS_MAX - len(c.members))):
@@ -228,6 +229,7 @@ def replace_interrupted(c, rng):
 @step()
 def replace_elsewhere(c, rng):
     """The old machine is down, or runs until the new one has caught up."""
+    c.prepare_growth()
     old = pick(c, rng)
     name = rng.choice([old.number, c.id_of(old)])
     is_down = survives_one(c) and either(rng)
@@ -424,6 +426,8 @@ def restore_on(c, rng, source, origin, machine, *words):
 def rebuild(c, rng, empty):
     """Start the restored node, and add the stopped machines with empty disks."""
     first, = c.members
+    if empty:
+        c.prepare_growth()
     for machine in empty:
         usual = {} if c.programs.is_old else machine.options
         c.configure(machine, **rng.choice([c.joining(), {'initial_cluster': c.initial_cluster},
@@ -509,6 +513,7 @@ def lose_majority(c, rng):
 @step(lambda c: not c.programs.is_old and len(c.members) < VOTERS_MAX, weight=0.7)
 def lose_region(c, rng):
     """All voters are lost. The cluster continues from a learner in another region."""
+    c.prepare_growth()
     standby = new_machine(c, rng, free_number(c, rng))
     c.start(standby)
     c.until(standby.info, f'{standby} answers')

@@ -63,6 +63,11 @@ def to_redis(cluster, folder):
     run(cluster.programs / 'concordkv-dropin', '--to-redis', cluster.dir / folder)
 
 
+def joining(cluster):
+    """The variable that docker-compose.grow.yml gives the service."""
+    return {'CONCORDKV_JOIN': ','.join(f'{cluster.host(n)}:{PEER_PORT}' for n in GROWN)}
+
+
 def start_grown(cluster, key, certificate):
     for n in GROWN:
         cluster.add_node(n, '--join', f'{cluster.host(2)}:{PEER_PORT}', '--tls-key-file', key,
@@ -112,6 +117,7 @@ def freeze_grown(cluster):
         expected = fill(client)
     with launcher.started(cluster, 'grown', env={
             **SECRETS, 'CONCORDKV_LISTEN_PEER': f'{cluster.host(2)}:{PEER_PORT}',
+            **joining(cluster),
             'CONCORDKV_TLS_KEY_FILE': key, 'CONCORDKV_TLS_CERT_FILE': certificate}) as service:
         service.until_logged('node_started')
         start_grown(cluster, key, certificate)

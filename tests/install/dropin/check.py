@@ -265,6 +265,9 @@ class Sidekiq(unittest.TestCase):
         self.progress()
         # As if .env were lost.
         self.sh('COMPOSE_FILE=docker-compose.yml docker-compose up -d redis')
+        until(lambda: 'CONCORDKV_ENDPOINTS=kv1:6379' in self.sh('docker-compose logs redis'),
+              'the service names the variable', LIMIT_S)
+        self.sh('docker-compose up -d redis')
         self.progress()
         self.assertIn('gateway_started', self.sh('docker-compose logs redis'))
 
