@@ -181,7 +181,7 @@ static int plan_listen(const struct settings *s, struct launch *l,
     add(l, l->is_gateway ? "--listen" : "--listen-client", l->listen);
     if (path[0] != '\0') {
         add(l, "--unix-socket", path);
-        add(l, "--unix-socket-mode", mode != NULL ? mode : "700");
+        add(l, "--unix-socket-mode", mode);
     }
     return 0;
 }
@@ -214,7 +214,6 @@ static void plan_node(const struct settings *s, const char *data_dir,
     add(l, "--present-as", "standalone");
     add(l, "--bootstrap-wait-ms", "0");
     add(l, "--tls-client-login", "no");
-    add(l, "--users-need-password", "yes");
     add(l, "--protected-mode", "no");     /* plan_listen has applied it */
     add(l, "--allow-unprotected", "yes"); /* only the settings count */
     plan_peers(l);

@@ -351,13 +351,9 @@ static void check_logins(struct doctor *d)
         bool is_default = strstr(line, "user default ") == line;
 
         has_other |= rules != NULL && !is_default;
-        if (rules != NULL && strstr(rules, " nopass") != NULL &&
-            (is_default || d->node == d->first)) {
-            doctor_report(
-                d,
-                is_default ? "restart with --password-file; see docs/ACCESS.md"
-                           : "give it one with ACL SETUSER, or use ACL DELUSER",
-                "%.*s needs no password", (int)(rules - line), line);
+        if (is_default && rules != NULL && strstr(rules, " nopass") != NULL) {
+            doctor_report(d, "restart with --password-file; see docs/ACCESS.md",
+                          "user default needs no password");
         }
     }
     if (users != NULL && !has_other && d->node == d->first) {

@@ -138,7 +138,6 @@ const char *grow_option(const redisReply *config, const char *name)
 bool grow_is_dropin_node(const redisReply *config)
 {
     return strcmp(grow_option(config, "present-as"), "standalone") == 0 &&
-           strcmp(grow_option(config, "users-need-password"), "yes") == 0 &&
            strcmp(grow_option(config, "allow-unprotected"), "yes") == 0;
 }
 

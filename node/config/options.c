@@ -78,8 +78,8 @@ const struct flag config_options[] = {
     {TEXT(START, "unix-socket", unix_socket, "path", "", 0,
           "Also accept clients on this Unix socket, without TLS. Empty "
           "disables.")},
-    {TEXT(START, "unix-socket-mode", unix_socket_mode, "octal", "666", 1,
-          "Set the permissions of that socket.")},
+    {TEXT(START, "unix-socket-mode", unix_socket_mode, "octal", "", 0,
+          "Set the permissions of that socket. Empty follows the umask.")},
     {ADDRESS(START, "listen-peer", listen_peer, "127.0.0.1:7379",
              "Accept the other nodes on this address. Empty disables, for a "
              "node that stays alone: with advertise-peer, and without "
@@ -135,9 +135,10 @@ const struct flag config_options[] = {
     {BOOL(START, "protected-mode", service.protected_mode, "yes",
           "Refuse other machines as clients without a password, and as peers "
           "without authentication. Set no only on a private network.")},
-    {BOOL(START, "users-need-password", service.users_need_password, "no",
-          "Refuse ACL SETUSER while the node has no password, because such a "
-          "user could still log in after a password is set.")},
+    {BOOL(
+        START, "users-need-password", service.users_need_password, "yes",
+        "Refuse ACL SETUSER while the node has no password. While it has one, "
+        "refuse AUTH as a user with nopass.")},
     {BOOL(START, "allow-unprotected", allow_unprotected, "no",
           "Start although the data directory was last used with a password, "
           "TLS or a cluster secret that is missing now. Set yes for one "

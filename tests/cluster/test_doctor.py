@@ -86,7 +86,6 @@ class Doctor(unittest.TestCase):
         c.ctl('exec -- ACL SETUSER shop on nopass ~* +@all -@dangerous +info')
         backup = self.enterContext(c.ctl.start('backup --follow --every 1s', c.dir / 'backup'))
         self.addCleanup(backup.kill)
-        self.expect(logins='give it one')
         c.ctl('exec ACL SETUSER shop', f'>{password}')
         gateway = Gateway(c, '--cacert', c.dir / 'ca.crt')
         client = self.enterContext(Connection(gateway.port))
