@@ -56,7 +56,7 @@ static const struct flag rows[] = {
     ROW(FLAG_BOOL, "io-uring", io_uring, "yes|no", "yes",
         "Serve many clients with one system call, if the kernel allows it."),
     ROW(FLAG_BOOL, "refuse-save", refuses_save, "yes|no", "no",
-        "Fail SAVE and BGSAVE, for clients that expect an RDB file here."),
+        "Fail SAVE and BGSAVE even if the only node writes an RDB file."),
     ROW(FLAG_CHOICE, "log-level", log_level, "error|warn|info|debug", "info",
         "Write the events of at least this level to stderr."),
     TEXT("password-file", password_file, "path", "",
