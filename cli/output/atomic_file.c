@@ -28,12 +28,12 @@ static const char *folder_of(const struct atomic_file *f,
     return dirname(memcpy(copy, f->path, sizeof(f->path)));
 }
 
-/* Only root can keep any owner. Another group must not gain access. */
+/* Only root can keep any owner. No other group or user gets access. */
 static int inherit(int fd, const struct stat *old)
 {
     bool has_group = fchown(fd, old->st_uid, old->st_gid) == 0 ||
                      fchown(fd, (uid_t)-1, old->st_gid) == 0;
-    return fchmod(fd, S_IRUSR | (old->st_mode & (has_group ? 0777 : 0707)));
+    return fchmod(fd, S_IRUSR | (old->st_mode & (has_group ? 0770 : 0700)));
 }
 
 /* old is NULL if there is no file to replace. */
@@ -41,7 +41,7 @@ static int create(struct atomic_file *f, const struct stat *old,
                   struct err_info *info)
 {
     char copy[ATOMIC_FILE_PATH_MAX];
-    mode_t mode = old != NULL ? 0600 : 0666;
+    const mode_t mode = 0600;
     int fd =
         access("/proc/self/fd", X_OK) == 0
             ? open(folder_of(f, copy), O_TMPFILE | O_WRONLY | O_CLOEXEC, mode)

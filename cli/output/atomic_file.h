@@ -3,10 +3,11 @@
  *   atomic_file_open -> write to f->out -> atomic_file_commit or _abandon
  *
  * Data is written to a file without a name, so that a killed process leaves
- * nothing, or to PATH.<pid>.part if the file system has no such files. It gets
- * the owner and permissions of the file that it replaces. Commit names it,
- * syncs it, renames it to PATH and syncs the directory. Anything but a regular
- * file is written directly. */
+ * nothing, or to PATH.<pid>.part if the file system has no such files. A new
+ * file is private to its owner. One that replaces a file gets its owner and
+ * group, and their permissions. Commit names the file, syncs it, renames it to
+ * PATH and syncs the directory. Anything but a regular file is written
+ * directly. */
 #ifndef CLI_OUTPUT_ATOMIC_FILE_H
 #define CLI_OUTPUT_ATOMIC_FILE_H
 

@@ -2,7 +2,6 @@
 #include "node/daemon/save_job.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <inttypes.h>
 #include <libgen.h>
 #include <signal.h>
@@ -189,9 +188,8 @@ static int write_file(struct output *o)
     rc = rc == 0 ? with_suffix(o->dir, dirname(copy), "") : rc;
     if (rc == 0) {
         save_job_clean(order->path);
-        /* The permissions of Redis, because another user may copy the file. */
-        close(open(o->part, O_CREAT | O_EXCL | O_WRONLY | O_CLOEXEC, 0666));
-        rc = file_open(o->part, FILE_WRITE | FILE_CREATE, &o->file);
+        rc = file_open(o->part, FILE_WRITE | FILE_CREATE | FILE_EXCLUSIVE,
+                       &o->file);
         rc = rc == ERR_NOSPACE ? 0 : rc;
     }
     if (rc == 0) {

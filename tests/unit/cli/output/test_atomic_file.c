@@ -107,12 +107,14 @@ static void test_atomic_file_failed_write_keeps_the_old_file(void **state)
     assert_int_equal(count_files(), 1);
 }
 
-static void test_atomic_file_commit_keeps_the_permissions(void **state)
+static void test_atomic_file_only_owner_and_group_keep_access(void **state)
 {
     (void)state;
     struct stat st;
     write_file("one", true);
-    assert_int_equal(chmod(path, 0640), 0);
+    assert_int_equal(stat(path, &st), 0);
+    assert_int_equal(st.st_mode & 0777, 0600);
+    assert_int_equal(chmod(path, 0644), 0);
     write_file("two", true);
     assert_int_equal(stat(path, &st), 0);
     assert_int_equal(st.st_mode & 0777, 0640);
@@ -177,7 +179,7 @@ int main(void)
         TEST(test_atomic_file_commit_replaces_the_old_file),
         TEST(test_atomic_file_abandon_keeps_the_old_file),
         TEST(test_atomic_file_failed_write_keeps_the_old_file),
-        TEST(test_atomic_file_commit_keeps_the_permissions),
+        TEST(test_atomic_file_only_owner_and_group_keep_access),
         TEST(test_atomic_file_incomplete_file_has_no_name),
         TEST(test_atomic_file_descriptor_is_written_directly),
         TEST(test_atomic_file_special_file_is_written_directly),
