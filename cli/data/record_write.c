@@ -53,21 +53,27 @@ static void write_resp(FILE *out, const struct record *r)
     }
 }
 
-/* Whether a spreadsheet might execute the text from here on, or lose this byte.
- * Where its delimiter is the semicolon, a cell also starts inside the quotes.
- */
+/* Whether a spreadsheet might execute the text from here on. A cell starts with
+ * the text, and after each character that may be taken for a delimiter. */
+static bool is_formula(const char *data, size_t at, const char *delimiters)
+{
+    char c = data[at];
+    if (c != '=' && c != '+' && c != '-' && c != '@') {
+        return false;
+    }
+    while (at > 0 && (data[at - 1] == ' ' || data[at - 1] == '"')) {
+        at--;
+    }
+    return at == 0 ||
+           memchr(delimiters, data[at - 1], strlen(delimiters)) != NULL;
+}
+
+/* Whether a spreadsheet might execute or lose this byte of CSV. Where its
+ * delimiter is the semicolon, a cell also starts inside the quotes. */
 static bool is_unsafe(const char *data, size_t at)
 {
     unsigned char c = (unsigned char)data[at];
-    size_t start = at;
-    if (c == '=' || c == '+' || c == '-' || c == '@') {
-        while (start > 0 &&
-               (data[start - 1] == ' ' || data[start - 1] == '"')) {
-            start--;
-        }
-        return start == 0 || data[start - 1] == ';' || data[start - 1] == '\n';
-    }
-    return (c < ' ' && c != '\n') || c == 0x7f;
+    return is_formula(data, at, ";\n") || (c < ' ' && c != '\n') || c == 0x7f;
 }
 
 static bool needs_escapes(const char *data, size_t size)
@@ -166,17 +172,35 @@ static bool is_misleading(const struct record *r, bool first)
                                         memcmp(r->key, "\xef\xbb", 2) == 0));
 }
 
+static void write_tsv_cell(FILE *out, const char *data, size_t size,
+                           bool hides_first)
+{
+    size_t written = 0;
+    for (size_t at = 0; at < size; at++) {
+        if ((at == 0 && hides_first) || is_formula(data, at, ",;")) {
+            text_print_escaped(out, data + written, at - written);
+            fprintf(out, "\\x%02x", (unsigned char)data[at]);
+            written = at + 1;
+        }
+    }
+    text_print_escaped(out, data + written, size - written);
+}
+
 void record_write_next(FILE *out, enum record_format format,
                        const struct record *record, uint64_t n_before)
 {
-    struct record rest = *record;
+    if (format == RECORD_TSV && record->key_size + record->value_size > 0) {
+        write_tsv_cell(out, record->key, record->key_size,
+                       is_misleading(record, n_before == 0));
+        putc('\t', out);
+        write_tsv_cell(out, record->value, record->value_size, false);
+        putc('\n', out);
+        return;
+    }
     if (format == RECORD_JSON) {
         putc(n_before > 0 ? ',' : ' ', out);
-    } else if (format == RECORD_TSV && is_misleading(record, n_before == 0)) {
-        fprintf(out, "\\x%02x", (unsigned char)*rest.key++);
-        rest.key_size--;
     }
-    record_write(out, format, &rest);
+    record_write(out, format, record);
 }
 
 void record_write_end(FILE *out, enum record_format format)
