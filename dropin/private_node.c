@@ -247,7 +247,7 @@ static bool start(struct run *r, const struct private_import *p)
                          r->client,
                          "--strict",
                          p->is_aof ? "--format=aof" : "--format=rdb",
-                         p->may_be_truncated ? NULL : "--whole-aof",
+                         p->may_be_truncated ? "--whole-aof=no" : "--whole-aof",
                          NULL};
 
     return (r->port = reserve_port(r->client)) >= 0 &&

@@ -32,7 +32,8 @@ bool aof_command_is_ignored(struct bytes name)
 
 uint32_t aof_command_written_key(uint32_t argc, const struct bytes *argv)
 {
-    return argc > 1 && command_is_among(argv[0], "H* X*");
+    return argc > 1 && command_is_among(argv[0], "H* X*") &&
+           !aof_command_is_ignored(argv[0]);
 }
 
 /* Remove n arguments at the position `at`. Returns the new number of

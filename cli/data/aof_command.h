@@ -8,9 +8,9 @@
 
 #include "util/byte.h"
 
-/* Return true if an unknown command can be skipped, because it belongs to a
- * module or a type that nodes lack, or because it writes no key. Returns false
- * for scripts. */
+/* Return true if a command leaves the other keys valid when it is skipped: it
+ * belongs to a module or a type that nodes lack, or it writes no key. Returns
+ * false for scripts. */
 bool aof_command_is_ignored(struct bytes name);
 /* For a command that nodes do not know: return the index in argv of the only
  * key that it writes, or 0 if that is not known. */

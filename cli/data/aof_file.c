@@ -226,8 +226,9 @@ static void execute_unknown(struct aof *a, uint32_t argc,
     uint32_t at = aof_command_written_key(argc, argv);
     if (command_is_among(argv[0], "SCRIPT PUBLISH SPUBLISH PFCOUNT REPLCONF")) {
         skipped_count(a->skipped, name);
-    } else if (aof_command_is_ignored(argv[0])) {
-        skipped_unsupported(a->skipped, name);
+    } else if (command_is(argv[0], "FUNCTION")) {
+        skipped_lose(a->skipped, name, SKIPPED_ANY_DB, (struct bytes){NULL, 0},
+                     a->offset);
     } else if (at != 0 && !a->no_db) {
         lose_key(a, name, argv[at]);
     } else {
@@ -241,10 +242,10 @@ static void execute(struct aof *a, const struct pending *p,
 {
     const struct command *c = command_find(argv[0]);
     struct bytes key = p->argc > 1 ? argv[1] : (struct bytes){NULL, 0};
-    char name[SKIPPED_NAME_SIZE];
     a->offset = p->offset;
     if (aof_command_restores_module(p->argc, argv)) {
-        skipped_unsupported(a->skipped, describe(name, "", argv[0]));
+        skipped_lose(a->skipped, "values of modules",
+                     a->no_db ? STORE_DATABASES : a->env.db, key, a->offset);
         if (!a->no_db) {
             delete_key(a, a->env.db, key);
         }

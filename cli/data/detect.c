@@ -235,6 +235,7 @@ static int accept(const struct sample *s, const struct row_stats *v,
     bool forced = s->hints->header == DETECT_HEADER_YES;
     out->table = v->table;
     out->has_header = v->header_end != 0 || forced;
+    out->has_rows_before = v->header_end != 0 && v->first_end != 0;
     out->n_lines_before = v->header_end != 0 ? v->header_end
                           : forced           ? v->first_end
                                              : declared_delimiter(s) != '\0';

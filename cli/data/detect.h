@@ -38,6 +38,7 @@ struct detected {
     /* The lines of titles and the header, before the first record. */
     uint64_t n_lines_before;
     bool has_header;
+    bool has_rows_before; /* a row before the header could be a record */
 };
 
 /* Returns 1, or 0 if more data is needed. Errors: ERR_INVALID (no known format,

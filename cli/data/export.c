@@ -9,6 +9,7 @@
 
 #include "cli/output/clock.h"
 #include "cli/output/text.h"
+#include "cli/verb/moment.h"
 #include "node/resp/number.h"
 #include "util/array.h"
 
@@ -119,18 +120,15 @@ static void export_ask_sizes(struct export *ex, struct export_page *page)
 
 static void export_ask_page(struct export *ex, struct export_page *page)
 {
-    page->with_expiry = !ex->no_expiry;
     for (size_t i = page->at; i < page->keys->elements; i++) {
         const redisReply *key = page->keys->element[i];
         const char *args[] = {page_dumps(page, i) ? "DUMP" : "GET", key->str};
         size_t sizes[] = {strlen(args[0]), key->len};
         struct request command = {2, args, sizes};
         export_add(ex, &command);
-        if (page->with_expiry) {
-            args[0] = "PEXPIRETIME";
-            sizes[0] = strlen(args[0]);
-            export_add(ex, &command);
-        }
+        args[0] = ex->uses_pttl ? "PTTL" : "PEXPIRETIME";
+        sizes[0] = strlen(args[0]);
+        export_add(ex, &command);
     }
     export_add_due(ex, EXPORT_DUE_PAGE);
 }
@@ -300,24 +298,25 @@ static bool export_take_value(struct export *ex, redisReply *reply)
 {
     struct export_page *page = &ex->pages[0];
     bool is_expiry = page->value != NULL;
-    if (is_expiry && conn_is_error(reply, "ERR unknown command")) {
-        ex->no_expiry = true;
-    } else if (reply->type == REDIS_REPLY_ERROR && !is_about_key(reply) &&
-               !(page_dumps(page, page->at) && !is_expiry &&
-                 client_classify(reply) == REPLY_REFUSED)) {
+    if (is_expiry && !ex->uses_pttl &&
+        conn_is_error(reply, "ERR unknown command")) {
+        ex->uses_pttl = true;
+        client_disconnect(&ex->transfer.client);
+        return false;
+    }
+    if (reply->type == REDIS_REPLY_ERROR && !is_about_key(reply) &&
+        !(page_dumps(page, page->at) && !is_expiry &&
+          client_classify(reply) == REPLY_REFUSED)) {
         export_take_error(ex, reply);
         return false;
     }
-    if (!is_expiry && page->with_expiry) {
+    if (!is_expiry) {
         page->value = reply;
         return true;
     }
-    if (!is_expiry) {
-        export_write_one(ex, page, reply, -1);
-        return false;
-    }
-    export_write_one(ex, page, page->value,
-                     reply->type == REDIS_REPLY_INTEGER ? reply->integer : -1);
+    int64_t ms = reply->type == REDIS_REPLY_INTEGER ? reply->integer : -1;
+    ms += ex->uses_pttl && ms >= 0 ? (int64_t)moment_now_ms() : 0;
+    export_write_one(ex, page, page->value, ms);
     freeReplyObject(page->value);
     page->value = NULL;
     return false;

@@ -10,6 +10,7 @@
  * Failures:
  * - connection lost, no reply for EXPORT_STALL_MS, or an error such as
  * -CLUSTERDOWN: connect again and repeat the outstanding reads;
+ * - the server lacks PEXPIRETIME: repeat the outstanding reads with PTTL;
  * - the new node rejects the cursor: continue after the last key (scan.h);
  * - no reply for timeout_ms, any other error reply, or a write error: end.
  * Keys that are deleted before GET are left out. Value and expiry are two
@@ -39,7 +40,6 @@ struct export_page {
     redisReply *reply;      /* owned; NULL: no page */
     const redisReply *keys; /* inside it */
     size_t at;              /* the first key that is not written yet */
-    bool with_expiry;       /* there are two replies for each key */
     /* For each key, whether it gets DUMP instead of GET; owned; NULL: none. */
     bool *dumps;
     size_t n_sizes;    /* replies to MEMORY USAGE so far */
@@ -73,7 +73,7 @@ struct export
     size_t request_size;
     size_t request_size_max;
     size_t request_sent;
-    bool no_expiry;   /* the node has no PEXPIRETIME */
+    bool uses_pttl;   /* the server has no PEXPIRETIME */
     int64_t heard_ms; /* the last reply */
     int64_t connected_ms;
 };
@@ -83,6 +83,12 @@ int export_run(struct export *ex);
 /* Prepare the next export_run, which appends the keys of this database. */
 void export_select(struct export *ex, uint64_t db);
 void export_close(struct export *ex);
+
+/* Report that the export lacks `what`. Unless --partial is given, this ends the
+ * export, with the remedy. No effect after a failure. */
+void export_omit(const struct invocation *in, struct export *ex,
+                 const char *remedy, const char *what, ...)
+    __attribute__((format(printf, 4, 5)));
 
 /* Write all keys to ex->out, and set ex->transfer.code. */
 typedef void export_write_cb(const struct invocation *in, struct export *ex);

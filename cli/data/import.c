@@ -55,12 +55,27 @@ static void import_end_by_timeout(struct import *im)
     }
 }
 
+/* Commands that were sent may have run. Without a token, a second copy could
+ * overwrite a newer value. */
+static void import_doubt(struct import *im)
+{
+    im->upload.is_doubtful = true;
+    if (im->transfer.client.uses_once && !im->window.is_staging &&
+        !im->ending) {
+        err_add(&im->transfer.info, "; the last records had no token of ONCE, "
+                                    "and may have been written");
+        import_end(im, EXIT_CODE_UNKNOWN);
+    }
+}
+
 /* Drop the connection; all commands in the window will be sent again. */
 static void import_lose_connection(struct import *im, const char *why)
 {
     import_note_outage(im, ERR_AGAIN, why);
     client_disconnect(&im->transfer.client);
-    im->upload.is_doubtful |= im->window.sent.n_items > 0;
+    if (im->window.sent.n_items > 0) {
+        import_doubt(im);
+    }
     import_forget_queued(im);
     window_rewind(&im->window);
     im->draining = im->ending;
@@ -348,7 +363,9 @@ static void import_take_one(struct import *im, const redisReply *reply)
             im,
             client_classify(reply) == REPLY_NO_SPACE ? ERR_NOSPACE : ERR_AGAIN,
             words);
-        im->upload.is_doubtful |= client_classify(reply) == REPLY_UNKNOWN;
+        if (client_classify(reply) == REPLY_UNKNOWN) {
+            import_doubt(im);
+        }
         window_fail(&im->window);
         im->draining = true;
         return;

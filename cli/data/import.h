@@ -16,7 +16,9 @@
  *
  * A copy on a lost connection can still arrive after a later record of its key.
  * To make it harmless, records are sent in batches with a token (once.h). After
- * the first refused batch, they are sent one by one. */
+ * the first refused batch, they are sent one by one, and an unknown outcome
+ * ends the import. Only a client that uses no tokens at all repeats such
+ * records. */
 #ifndef CLI_DATA_IMPORT_H
 #define CLI_DATA_IMPORT_H
 

@@ -30,6 +30,9 @@ static int start_reader(struct input *in, struct err_info *info)
     r->hints = in->options.hints;
     r->hints.named = record_format_choose(RECORD_AUTO, in->path);
     r->from_line = in->options.from_line;
+    r->is_partial = in->options.partial;
+    r->refuses_other_dbs = in->options.refuses_other_dbs;
+    r->db = in->options.db;
     r->refuses_repeats = !in->options.last_wins;
     r->source.encoding = in->options.encoding;
     return 0;

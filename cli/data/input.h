@@ -21,6 +21,9 @@ struct input_options {
     struct detect_hints hints; /* format, header and delimiter */
     const char *encoding;      /* retained; NULL: detect it */
     uint64_t from_line;
+    bool partial; /* accept that parts of a table are not imported */
+    /* A record that names another database than db is an error. */
+    bool refuses_other_dbs;
     bool last_wins; /* accept any table that repeats a key */
     /* The database to import from an RDB file or AOF; SKIPPED_ANY_DB: all. */
     uint64_t db;

@@ -110,11 +110,6 @@ static void skip_foreign(struct rdb_file *r, uint8_t type,
     struct err_info *why = &r->skipped->unknown;
     uint64_t offset = r->in->offset;
     char shown[80];
-    if (type == MODULE_2) {
-        skipped_unsupported(r->skipped, "module values");
-        rdb_reader_skip(&r->reader, "lm");
-        return;
-    }
     err_set(
         why, ERR_VERSION,
         "cannot read key '%s' of database %" PRIu64
@@ -131,7 +126,7 @@ static void skip_foreign(struct rdb_file *r, uint8_t type,
 
 /* ---- operations ---- */
 
-/* Returns whether it has one of the types of a node. */
+/* Returns whether the key could be read. */
 static bool take_key(struct rdb_file *r, uint8_t type, struct rdb_key *key)
 {
     unsigned own = r->is_valkey ? rdb_valkey_type(type) : type;
@@ -144,12 +139,12 @@ static bool take_key(struct rdb_file *r, uint8_t type, struct rdb_key *key)
     key->kind = rdb_value_kind(own);
     if (key->kind != RDB_NONE) {
         r->unread_type = own;
+    } else if (type == MODULE_2) {
+        rdb_reader_skip(&r->reader, "lm");
+        key->excess = "values of modules";
     } else if (type != RDB_STRING) {
         skip_foreign(r, type, key);
-        if (!r->names_modules) {
-            return false;
-        }
-        key->excess = "values of modules";
+        return false;
     } else if (!rdb_reader_string(&r->reader, STORE_VALUE_MAX, &r->value,
                                   &key->value) &&
                key->excess == NULL) {
@@ -194,15 +189,13 @@ static bool take_operation(struct rdb_file *r, struct rdb_key *key)
         rdb_reader_skip(&r->reader, "(4m)");
         break;
     case OP_OLD_FUNCTION: /* name, engine, an optional description, code */
-        skipped_unsupported(r->skipped, "functions");
-        rdb_reader_skip(&r->reader, "ss(s)s");
+    case OP_FUNCTION:
+        rdb_reader_skip(&r->reader, op == OP_FUNCTION ? "s" : "ss(s)s");
+        skipped_lose(r->skipped, "functions", SKIPPED_ANY_DB,
+                     (struct bytes){NULL, 0}, in->offset);
         break;
     case OP_SLOT:
         rdb_reader_skip(&r->reader, "lll");
-        break;
-    case OP_FUNCTION:
-        skipped_unsupported(r->skipped, "functions");
-        rdb_reader_skip(&r->reader, "s");
         break;
     case OP_MODULE:
         rdb_reader_skip(&r->reader, "lm");

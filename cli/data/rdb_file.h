@@ -29,8 +29,7 @@ struct rdb_file {
     unsigned unread_type; /* of the last key, if its parts follow; else 0 */
     bool is_valkey;
     bool at_end;
-    bool names_modules;  /* set by the owner: return their keys, with excess */
-    bool may_end_early;  /* likewise: an unknown type is no error */
+    bool may_end_early;  /* set by the owner: an unknown type is no error */
     struct rdb_key next; /* database and expiry of the next key */
     struct rdb_text key, value;
 };

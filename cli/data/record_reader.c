@@ -236,8 +236,34 @@ static int next_tsv(struct record_reader *r, struct record *record,
     return RECORD;
 }
 
+static int fail_late_header(struct err_info *why)
+{
+    return err_set(why, ERR_INVALID,
+                   "a header after other rows; use --header yes to "
+                   "skip them, or --header no");
+}
+
+static int refuse_column(const struct table *t, char *header, size_t size,
+                         struct err_info *why)
+{
+    struct table_row row;
+    char name[40];
+    size_t at = table_first_ignored(t);
+    int rc = table_split(t, header, size, &row, why);
+    if (rc != 0) {
+        return rc;
+    }
+    struct table_cell cell =
+        at < row.n_cells ? row.cells[at] : (struct table_cell){header, 0};
+    return err_set(
+        why, ERR_INVALID,
+        "cannot import column %zu, '%s'; write an expiry as "
+        "expire_at_ms (since 1970), or drop other columns with --partial",
+        at + 1, err_escape(name, sizeof(name), cell.data, cell.size));
+}
+
 /* "key", tab, "value" with nothing after it is an example, not a header. */
-static int take_header(struct record_reader *r, const char *line, size_t size,
+static int take_header(struct record_reader *r, char *line, size_t size,
                        struct record *record, struct err_info *why)
 {
     const struct table *t = &r->detected.table;
@@ -263,6 +289,13 @@ static int take_header(struct record_reader *r, const char *line, size_t size,
         return err_set(why, ERR_INVALID,
                        "a table of hashes has only the columns key, field and "
                        "value; remove the others, or rename the column field");
+    }
+    if (table_ignores_columns(t) && !r->is_partial) {
+        return refuse_column(t, line, size, why);
+    }
+    if (r->detected.has_rows_before && r->hints.header == DETECT_HEADER_AUTO &&
+        r->from_line <= 1 && !r->is_partial) {
+        return fail_late_header(why);
     }
     note(r, RECORD_NOTE_FIELDS, table_has_fields(t));
     note(r, RECORD_NOTE_HEADER, r->hints.header == DETECT_HEADER_AUTO);
@@ -302,9 +335,7 @@ static int take_row(struct record_reader *r, struct table_row *row,
 
     if (r->hints.header != DETECT_HEADER_NO && table_take_header(&other, row)) {
         if (!r->detected.has_header) {
-            return err_set(why, ERR_INVALID,
-                           "a header after other rows; use --header yes to "
-                           "skip them, or --header no");
+            return fail_late_header(why);
         }
         if (other.n_columns == t->n_columns &&
             memcmp(other.columns, t->columns, sizeof(t->columns)) == 0) {
@@ -609,6 +640,10 @@ int record_reader_next(struct record_reader *r, struct record *record,
              memcmp(record->key, MARK, MARK_BYTES) == 0);
     if (rc == RECORD && record_check_limits(record, &why) != 0) {
         rc = ERR_TOOBIG;
+    }
+    if (rc == RECORD && r->refuses_other_dbs && record->has_db &&
+        record->db != r->db) {
+        rc = err_set(&why, ERR_INVALID, RECORD_OTHER_DBS);
     }
     if (rc == RECORD && r->format != RECORD_RESP) {
         rc = check_repeat(r, record, &why);

@@ -19,6 +19,10 @@
 #include "cli/data/input_stream.h"
 #include "cli/data/repeats.h"
 
+#define RECORD_OTHER_DBS                                                       \
+    "the input has other databases than that of the URL or shell; select "     \
+    "database 0 to import all, or choose one with --db"
+
 /* What was read in one of two possible ways. */
 enum record_note {
     RECORD_NOTE_HEADER,    /* skipped */
@@ -42,6 +46,9 @@ struct record_reader {
     uint64_t from_line;   /* lines before it need not be valid */
     bool refuses_repeats; /* in a table whose rows may be parts of a collection
                            */
+    bool is_partial;      /* accept columns and rows that are not imported */
+    bool refuses_other_dbs; /* than db */
+    uint64_t db;
     enum record_format format; /* as detected; RECORD_AUTO: not yet */
     struct detected detected;
     size_t line_bytes_max;

@@ -229,7 +229,7 @@ static bool next_key(struct redis_file *f, struct skipped *skipped,
                            : rdb_file_next(&f->rdb, key))) {
         f->number++;
         if (f->skipped.db != SKIPPED_ANY_DB && key->db != f->skipped.db) {
-            skipped_count(skipped, "keys of other databases");
+            skipped->n_elsewhere++;
         } else if (key->expire_at_ms != 0 && key->expire_at_ms <= f->now_ms) {
             skipped_count(skipped, "expired keys");
         } else if (key->excess == NULL && key->kind != RDB_NONE &&

@@ -26,14 +26,6 @@ void skipped_count(struct skipped *s, const char *name)
     skipped_add(s, name, 1);
 }
 
-void skipped_unsupported(struct skipped *s, const char *name)
-{
-    skipped_count(s, name);
-    if (s->unsupported[0] == '\0') {
-        memcpy(s->unsupported, name, strnlen(name, SKIPPED_NAME_SIZE - 1));
-    }
-}
-
 void skipped_lose(struct skipped *s, const char *name, uint64_t db,
                   struct bytes key, uint64_t offset)
 {

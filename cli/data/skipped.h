@@ -1,8 +1,8 @@
 /* Counts the contents of an RDB file or AOF that are not imported.
  *
- * Values of modules and expired keys are only counted. Any other key that Redis
- * would load, but that cannot be imported, is a loss. A loss fails the import,
- * unless --partial is given. */
+ * Expired keys are only counted. Any other key or function that Redis would
+ * load, but that cannot be imported, is a loss. A loss fails the import, unless
+ * --partial is given. */
 #ifndef CLI_DATA_SKIPPED_H
 #define CLI_DATA_SKIPPED_H
 
@@ -24,8 +24,8 @@ struct skipped {
         /* The last row, "other", counts all further names. */
     } rows[SKIPPED_NAMES_MAX];
     size_t n_rows;
-    char unsupported[SKIPPED_NAME_SIZE]; /* the first such name; "": none */
-    bool is_cut_off; /* an AOF ends inside a command or transaction */
+    uint64_t n_elsewhere; /* keys of other databases than db */
+    bool is_cut_off;      /* an AOF ends inside a command or transaction */
     uint64_t n_losses;
     struct err_info first_loss;
     struct err_info unknown; /* the key whose type has ended the reading */
@@ -33,8 +33,6 @@ struct skipped {
 
 void skipped_add(struct skipped *s, const char *name, uint64_t n);
 void skipped_count(struct skipped *s, const char *name);
-/* Count data of a module or a function, which only --strict refuses. */
-void skipped_unsupported(struct skipped *s, const char *name);
 /* Count a key that cannot be imported, unless its database is not imported
  * anyway. db may be SKIPPED_ANY_DB if it is unknown, and key.data may be
  * NULL. */

@@ -226,13 +226,23 @@ bool table_has_fields(const struct table *t)
     return t->columns[TABLE_FIELD] != TABLE_CELLS_MAX;
 }
 
+size_t table_first_ignored(const struct table *t)
+{
+    for (size_t at = 0; at < t->n_columns; at++) {
+        bool is_known = false;
+        for (size_t i = 0; i < TABLE_N; i++) {
+            is_known |= t->columns[i] == at;
+        }
+        if (!is_known) {
+            return at;
+        }
+    }
+    return t->n_columns;
+}
+
 bool table_ignores_columns(const struct table *t)
 {
-    size_t n_known = 0;
-    for (size_t i = 0; i < TABLE_N; i++) {
-        n_known += t->columns[i] != TABLE_CELLS_MAX;
-    }
-    return t->n_columns > n_known;
+    return table_first_ignored(t) < t->n_columns;
 }
 
 int table_get_field(const struct table *t, struct table_row *row,

@@ -93,6 +93,8 @@ int table_get_record(const struct table *t, struct table_row *row,
 bool table_has_fields(const struct table *t);
 /* Whether the header names a column that is not imported. */
 bool table_ignores_columns(const struct table *t);
+/* The position of the first such column; n_columns if there is none. */
+size_t table_first_ignored(const struct table *t);
 /* Decode the field of a row, in a table that has fields. Errors: ERR_INVALID.
  */
 int table_get_field(const struct table *t, struct table_row *row,

@@ -27,6 +27,12 @@ struct transfer {
 void transfer_init(struct transfer *t, const char *name,
                    const struct invocation *in, uint64_t total);
 
+/* Whether --db is given. The database of a URL or the shell limits no copy. */
+static inline bool transfer_has_db(const struct invocation *in)
+{
+    return in->options.seen.has[OPTION_DB] && !in->db_inherited;
+}
+
 /* Report an outage that began at since_ms. No effect during an outage. */
 void transfer_begin_outage(struct transfer *t, int64_t since_ms,
                            const char *cause);

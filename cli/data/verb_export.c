@@ -1,35 +1,75 @@
 /* The verb export. The summary is printed on stdout, or on stderr if the
  * records are. */
 #include <inttypes.h>
+#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "cli/data/export.h"
+#include "cli/data/survey.h"
 #include "cli/output/atomic_file.h"
-#include "cli/output/clock.h"
 #include "node/store/store.h"
+
+#define OTHER_FORMAT "use --format jsonl or resp"
+
+void export_omit(const struct invocation *in, struct export *ex,
+                 const char *remedy, const char *what, ...)
+{
+    struct transfer *t = &ex->transfer;
+    char text[ERR_MESSAGE_MAX];
+    va_list args;
+    va_start(args, what);
+    (void)vsnprintf(text, sizeof(text), what, args);
+    va_end(args);
+    if (t->code == EXIT_CODE_OK && in->options.partial) {
+        progress_note(&t->progress, "export: %s", text);
+    } else if (t->code == EXIT_CODE_OK) {
+        err_set(&t->info, ERR_INVALID, "%s; %s, or accept that with --partial",
+                text, remedy);
+        t->code = EXIT_CODE_REFUSED;
+    }
+}
+
+static void check_omissions(const struct invocation *in, struct export *ex)
+{
+    const struct fetch *f = &ex->fetch;
+    if (ex->n_other_types > 0) {
+        export_omit(in, ex, OTHER_FORMAT,
+                    "%" PRIu64
+                    " keys are not strings, which CSV and TSV cannot hold",
+                    ex->n_other_types);
+    }
+    if (ex->n_expiring > 0 && !record_format_has_expiry(ex->format)) {
+        export_omit(in, ex, "use --format csv",
+                    "%" PRIu64 " keys have expiry times, which TSV cannot hold",
+                    ex->n_expiring);
+    }
+    if (f->n_module_keys > 0) {
+        export_omit(in, ex, "use 'redis-cli --rdb'",
+                    "%" PRIu64
+                    " keys have the types of modules, and are left out",
+                    f->n_module_keys);
+    }
+    if (f->hides_keyspace) {
+        export_omit(in, ex, "allow this user HPEXPIRETIME with ACL SETUSER",
+                    "the expiry times of hash fields cannot be read");
+    }
+    if (f->n_changed > 0) {
+        export_omit(
+            in, ex, "stop the writes, or use an RDB file",
+            "%" PRIu64 " collections changed between their pages, or "
+            "could not be watched, so elements may be missing or repeated",
+            f->n_changed);
+    }
+}
 
 static int report(const struct invocation *in, struct export *ex,
                   struct atomic_file *file)
 {
     struct transfer *t = &ex->transfer;
     FILE *out = atomic_file_is_stdout(file) ? stderr : stdout;
-    char missing[160] = "";
-    if (ex->n_other_types + ex->fetch.n_module_keys > 0) {
-        (void)snprintf(missing, sizeof(missing), "%" PRIu64 " keys %s",
-                       ex->n_other_types + ex->fetch.n_module_keys,
-                       ex->n_other_types > 0
-                           ? "are not strings, which CSV and TSV cannot hold; "
-                             "use --format jsonl or resp"
-                           : "have the types of modules");
-    }
-    if (t->code == EXIT_CODE_OK && *missing != '\0' && !in->options.partial) {
-        err_set(&t->info, ERR_INVALID, "%s; --partial exports the other keys",
-                missing);
-        t->code = EXIT_CODE_REFUSED;
-    }
     if (t->code != EXIT_CODE_OK) {
         atomic_file_abandon(file);
     } else if (atomic_file_commit(file, &t->info) != 0) {
@@ -39,110 +79,12 @@ static int report(const struct invocation *in, struct export *ex,
         (t->code == EXIT_CODE_OK && (out == stdout || !in->options.quiet))) {
         transfer_print(t, out, verb_wants_json(in), 0);
     }
-    if (ex->n_expiring > 0 && !record_format_has_expiry(ex->format)) {
-        verb_fail(0,
-                  "%" PRIu64 " expiry times are not exported; use --format "
-                  "jsonl, csv or resp",
-                  ex->n_expiring);
-    }
-    if (t->code == EXIT_CODE_OK && *missing != '\0') {
-        verb_fail(0, "not exported: %s", missing);
-    }
-    if (ex->fetch.hides_keyspace) {
-        verb_fail(0, "if hash fields have an expiry, it is not exported; allow "
-                     "this user HPEXPIRETIME with ACL SETUSER");
-    }
-    if (ex->fetch.n_changed > 0) {
-        verb_fail(0,
-                  "%" PRIu64 " collections changed between their pages, or "
-                  "could not be watched, so elements may be missing or "
-                  "repeated; a backup shows one moment",
-                  ex->fetch.n_changed);
-    }
     return t->code == EXIT_CODE_OK
                ? verb_finish(t->code)
                : verb_fail(t->code, "export stopped: %s; %s",
                            transfer_printable(&t->info),
                            out == stderr ? "the output is incomplete"
                                          : "no file was written");
-}
-
-/* Add the keys of the client's database to the total of the progress display.
- * Returns whether there are any. */
-static bool count_keys(struct transfer *t)
-{
-    const char *args[] = {"DBSIZE"};
-    struct request request = {1, args, NULL};
-    redisReply *reply;
-    t->code = client_call(&t->client, CLIENT_READ, &request,
-                          clock_now_ms() + t->timeout_ms, &reply, &t->info);
-    if (t->code != EXIT_CODE_OK) {
-        return false;
-    }
-    bool is_empty = reply->type == REDIS_REPLY_INTEGER && reply->integer == 0;
-    t->progress.total += (uint64_t)reply->integer;
-    freeReplyObject(reply);
-    return !is_empty;
-}
-
-static void export_all_dbs(struct export *ex)
-{
-    struct transfer *t = &ex->transfer;
-    bool has_keys[STORE_DATABASES] = {false};
-    ex->names_db = true;
-    for (uint64_t db = 0; db < STORE_DATABASES && t->code == EXIT_CODE_OK;
-         db++) {
-        export_select(ex, db);
-        has_keys[db] = count_keys(t);
-    }
-    for (uint64_t db = 0; db < STORE_DATABASES && t->code == EXIT_CODE_OK;
-         db++) {
-        if (has_keys[db]) {
-            export_select(ex, db);
-            (void)export_run(ex);
-        }
-    }
-}
-
-/* The number of keys in other databases, from the lines "db3:keys=1,..". */
-static uint64_t count_elsewhere(const char *info, uint64_t first, uint64_t last)
-{
-    uint64_t sum = 0;
-    for (const char *at = info; at != NULL; at = strchr(at, '\n')) {
-        uint64_t number, n_keys;
-        at += *at == '\n';
-        if (sscanf(at, "db%" SCNu64 ":keys=%" SCNu64, &number, &n_keys) == 2 &&
-            (number < first || number > last)) {
-            sum += n_keys;
-        }
-    }
-    return sum;
-}
-
-/* Warn of keys in other databases, which an export does not contain. */
-static void report_elsewhere(struct transfer *t, bool all_dbs)
-{
-    const char *args[] = {"INFO", "keyspace"};
-    struct request request = {2, args, NULL};
-    struct err_info info = {0, ""};
-    redisReply *reply;
-    uint64_t n;
-    if (client_call(&t->client, CLIENT_READ, &request,
-                    clock_now_ms() + CLIENT_PROBE_MS, &reply,
-                    &info) != EXIT_CODE_OK) {
-        return;
-    }
-    n = reply->type == REDIS_REPLY_STRING
-            ? count_elsewhere(reply->str, all_dbs ? 0 : t->client.db,
-                              all_dbs ? STORE_DATABASES - 1 : t->client.db)
-            : 0;
-    if (n > 0) {
-        verb_fail(0, "%" PRIu64 " keys in other databases are not exported; %s",
-                  n,
-                  all_dbs ? "move them to the databases 0 to 15"
-                          : "use --all-dbs, or --db for each");
-    }
-    freeReplyObject(reply);
 }
 
 /* The extension of the path, if it names a format that export cannot write. */
@@ -179,9 +121,10 @@ static const char *terminal_refusal(enum record_format format)
                : NULL;
 }
 
-static int check_options(const struct options *o, const char *path,
+static int check_options(const struct invocation *in, const char *path,
                          enum record_format format)
 {
+    const struct options *o = &in->options;
     if (o->format == RECORD_AUTO && foreign_extension(path) != NULL) {
         return verb_fail(
             EXIT_CODE_USAGE,
@@ -199,7 +142,7 @@ static int check_options(const struct options *o, const char *path,
         return verb_fail(EXIT_CODE_USAGE,
                          "--at and --history need --from-backup");
     }
-    if (o->all_dbs && o->db != 0) {
+    if (o->all_dbs && o->db != 0 && !in->db_inherited) {
         return verb_fail(EXIT_CODE_USAGE,
                          "use either --all-dbs or one database");
     }
@@ -211,18 +154,53 @@ static int check_options(const struct options *o, const char *path,
     return EXIT_CODE_OK;
 }
 
+/* Fail before the first record if a database cannot be exported. Returns the
+ * set of those to write. */
+static uint32_t choose_databases(const struct invocation *in, struct export *ex)
+{
+    const struct options *o = &in->options;
+    uint32_t own = UINT32_C(1) << o->db;
+    struct survey s;
+    survey_run(&s, &ex->transfer, &o->matches,
+               transfer_has_db(in) && !o->all_dbs ? own : SURVEY_ALL);
+    if (s.is_incomplete) {
+        export_omit(in, ex, "choose one with --db, or allow this user SELECT",
+                    "this user cannot read the other databases");
+    }
+    if (s.n_beyond > 0) {
+        export_omit(in, ex, "move them to the databases 0 to 15",
+                    "%" PRIu64
+                    " keys are in databases above 15, and are left out",
+                    s.n_beyond);
+    }
+    if ((s.filled & ~own) != 0 && !record_format_has_collections(ex->format)) {
+        export_omit(
+            in, ex, "choose one with --db, or " OTHER_FORMAT,
+            "database %d has keys, but CSV and TSV hold only database %" PRIu64,
+            __builtin_ctz(s.filled & ~own), o->db);
+        return s.filled & own;
+    }
+    /* A file without names can be imported into any database. */
+    ex->names_db = o->all_dbs || (s.filled & ~own) != 0;
+    return s.filled;
+}
+
 static void write_records(const struct invocation *in, struct export *ex)
 {
-    record_write_begin(ex->out, ex->format);
-    if (in->options.all_dbs) {
-        export_all_dbs(ex);
-    } else {
-        if (in->options.match == NULL) {
-            (void)count_keys(&ex->transfer);
-        }
-        (void)export_run(ex);
+    struct transfer *t = &ex->transfer;
+    uint32_t databases = choose_databases(in, ex);
+    if (t->code == EXIT_CODE_OK) {
+        record_write_begin(ex->out, ex->format);
     }
-    if (ex->transfer.code == EXIT_CODE_OK) {
+    for (unsigned db = 0; db < STORE_DATABASES && t->code == EXIT_CODE_OK;
+         db++) {
+        if ((databases >> db & 1) != 0) {
+            export_select(ex, db);
+            (void)export_run(ex);
+        }
+    }
+    check_omissions(in, ex);
+    if (t->code == EXIT_CODE_OK) {
         record_write_end(ex->out, ex->format);
     }
 }
@@ -239,7 +217,7 @@ int export_file(const struct invocation *in, export_write_cb *write_rdb)
     if (ex.format == RECORD_AUTO) {
         ex.format = record_path_ends(path, ".rdb") ? RECORD_RDB : RECORD_JSONL;
     }
-    if (check_options(&in->options, path, ex.format) != EXIT_CODE_OK) {
+    if (check_options(in, path, ex.format) != EXIT_CODE_OK) {
         return EXIT_CODE_USAGE;
     }
     if (atomic_file_open(&file, path, &info) != 0) {
@@ -257,9 +235,6 @@ int export_file(const struct invocation *in, export_write_cb *write_rdb)
     (ex.format == RECORD_RDB ? write_rdb : write_records)(in, &ex);
     progress_finish(&ex.transfer.progress);
     int code = report(in, &ex, &file);
-    if (code == EXIT_CODE_OK && ex.format != RECORD_RDB) {
-        report_elsewhere(&ex.transfer, in->options.all_dbs);
-    }
     export_close(&ex);
     return code;
 }

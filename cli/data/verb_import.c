@@ -22,6 +22,8 @@ static int take_options(const struct invocation *in, struct input_options *o)
                   .header = (enum detect_header)in->options.header},
         .encoding = in->options.encoding,
         .from_line = in->options.from_line,
+        .partial = in->options.partial,
+        .refuses_other_dbs = in->db_inherited && !in->options.partial,
         .last_wins = in->options.last_wins,
         .db = has_db(in) ? in->options.db : SKIPPED_ANY_DB,
         .now_ms = moment_now_ms()};
@@ -55,15 +57,47 @@ static void report_skipped(const struct skipped *s)
 }
 
 /* Redis 7 splits an AOF into a base and increments, each valid by itself. */
-static void report_part(const char *path)
+static bool is_part_of_aof(const char *path)
 {
-    if (record_path_ends(path, ".base.rdb") ||
-        record_path_ends(path, ".base.aof") ||
-        record_path_ends(path, ".incr.aof")) {
-        fputs("import: this file is only a part of an AOF, so keys may be "
-              "missing or outdated; import its directory\n",
-              stderr);
+    return record_path_ends(path, ".base.rdb") ||
+           record_path_ends(path, ".base.aof") ||
+           record_path_ends(path, ".incr.aof");
+}
+
+/* Fail if a file of Redis would lose more than the options accept. */
+static int check_losses(const struct options *o, const struct input *input,
+                        struct err_info *info)
+{
+    const struct skipped *s = &input->redis->skipped;
+    const struct err_info *loss =
+        s->unknown.code != 0 ? &s->unknown : &s->first_loss;
+    if (loss->code != 0 && (o->strict || !o->partial)) {
+        *info = *loss;
+        err_add(info, s->unknown.code != 0
+                          ? ""
+                          : "; delete that data in Redis and save again");
+        err_add(info, o->strict ? ""
+                      : s->unknown.code != 0
+                          ? ", or import the keys before it with --partial"
+                          : ", or import the rest with --partial");
+        return loss->code;
     }
+    if (s->is_cut_off &&
+        (o->seen.has[OPTION_WHOLE_AOF] ? o->whole_aof : !o->partial)) {
+        return err_set(info, ERR_CORRUPT,
+                       "the end of the AOF is cut off; copy it again, or %s",
+                       o->whole_aof ? "repair it with redis-check-aof --fix"
+                                    : "import the rest with --partial");
+    }
+    if (is_part_of_aof(input->path) && !o->partial) {
+        return err_set(info, ERR_INVALID,
+                       "this file is only a part of an AOF; import its "
+                       "directory%s",
+                       o->strict ? "" : ", or only this part with --partial");
+    }
+    return s->n_elsewhere > 0 && input->options.refuses_other_dbs
+               ? err_set(info, ERR_INVALID, RECORD_OTHER_DBS)
+               : 0;
 }
 
 static void report_notes(const struct import *im)
@@ -178,34 +212,14 @@ static int import_input(const struct invocation *in, struct import *im,
     struct transfer *t = &im->transfer;
     if (input->redis != NULL) {
         const struct skipped *s = &input->redis->skipped;
-        report_part(input->path);
+        if (check_losses(&in->options, input, &t->info) != 0) {
+            return refuse(in, t);
+        }
         report_skipped(s);
-        if (in->options.strict && s->unsupported[0] != '\0') {
-            err_set(
-                &t->info, ERR_RANGE,
-                "cannot import %s; delete that data in Redis, and save again",
-                s->unsupported);
-            return refuse(in, t);
-        }
-        if (in->options.whole_aof && s->is_cut_off) {
-            err_set(&t->info, ERR_CORRUPT,
-                    "the end of the AOF is cut off; repair it with "
-                    "redis-check-aof --fix");
-            return refuse(in, t);
-        }
-        if (s->unknown.code != 0 && !in->options.partial) {
-            t->info = s->unknown;
-            err_add(&t->info, ", or import the keys before it with --partial");
-            return refuse(in, t);
-        }
         if (s->unknown.code != 0) {
             fprintf(stderr, "import: %s\n", s->unknown.message);
         }
-        if (s->n_losses > 0 && !in->options.partial) {
-            t->info = s->first_loss;
-            err_add(&t->info, "; --partial imports the other keys");
-            return refuse(in, t);
-        }
+        im->n_elsewhere = s->n_elsewhere;
     }
     if (window_init(&im->window, IMPORT_WINDOW_RECORDS, IMPORT_WINDOW_BYTES) !=
         0) {
@@ -220,6 +234,16 @@ static int import_input(const struct invocation *in, struct import *im,
     t->progress.total = input->size;
     import_run(im);
     progress_finish(&t->progress);
+    /* A file that names its databases cannot be moved to another with --db. */
+    if (t->code == EXIT_CODE_OK && im->n_elsewhere > 0 &&
+        t->n_records + im->n_unmatched == 0 && im->from_line <= 1 &&
+        !in->options.partial) {
+        err_set(&t->info, ERR_NOTFOUND,
+                "the input has keys only in other databases than %" PRIu64
+                "; import it without --db, or export one database with --db",
+                in->options.db);
+        return refuse(in, t);
+    }
     return report(in, im);
 }
 

@@ -333,7 +333,7 @@ int verb_scan(const struct invocation *in)
     if (code == EXIT_CODE_OK && !s.has_found) {
         effect_warn_literal(in);
     }
-    if (s.n_collections > 0 && !verb_wants_json(in) && !isatty(STDOUT_FILENO)) {
+    if (s.n_collections > 0 && !verb_wants_json(in)) {
         verb_fail(0,
                   "%" PRIu64 " keys are collections, which 'import' cannot "
                   "rebuild from these lines; to copy keys, use 'export'",
@@ -373,7 +373,7 @@ int verb_del_walk(const struct invocation *in)
         const char *pattern = o->matches.items[i];
         if (pattern[strspn(pattern, "*")] == '\0') { /* as from "$UNSET*" */
             return verb_fail(EXIT_CODE_USAGE,
-                             "the pattern is empty or only *; to delete all "
+                             "the pattern is only *; to delete all "
                              "keys, use 'concordctl flushdb'");
         }
     }

@@ -79,8 +79,9 @@ static int get_collection(const struct invocation *in, struct client *client)
         return verb_fail(EXIT_CODE_REFUSED, "the key has the type of a module");
     }
     if (f.n_changed > 0) {
-        verb_fail(0,
-                  "the key changed while it was read, or could not be watched");
+        return verb_fail(
+            EXIT_CODE_REFUSED,
+            "the key changed while it was read, or could not be watched");
     }
     return writer.n_written > 0 ? verb_finish(code)
                                 : verb_fail(EXIT_CODE_NOT_FOUND, "no such key");

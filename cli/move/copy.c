@@ -33,7 +33,6 @@ static void copy_open(struct copy *c, struct move *m, int fd, const char *label,
     (void)lseek(fd, 0, SEEK_SET);
     redis_input_init(&c->input, fd, "the RDB file of the source", &c->error);
     rdb_file_open(&c->rdb, &c->input, &c->skipped);
-    c->rdb.names_modules = true;
 }
 
 static bool copy_next(struct copy *c)
@@ -83,11 +82,7 @@ int copy_check(struct move *m, int fd, uint64_t *n_keys)
         }
     }
     for (size_t i = 0; i < c.skipped.n_rows; i++) {
-        if (strcmp(c.skipped.rows[i].name, "functions") == 0) {
-            progress_note(c.progress, "import: the functions of the source are "
-                                      "not moved; a node has no FCALL");
-        } else if (strcmp(c.skipped.rows[i].name, "idempotent producers") ==
-                   0) {
+        if (strcmp(c.skipped.rows[i].name, "idempotent producers") == 0) {
             progress_note(c.progress,
                           "import: warning: ConcordKV lacks IDMP of XADD; "
                           "streams are moved without their producers");

@@ -25,6 +25,7 @@
 #include "cli/move/compare.h"
 #include "cli/move/follower.h"
 #include "cli/move/gate.h"
+#include "cli/move/preflight.h"
 #include "cli/output/clock.h"
 #include "cli/output/json_write.h"
 #include "cli/output/text.h"
@@ -235,6 +236,10 @@ static int open_cluster(struct finish *f)
 
     if (code != EXIT_CODE_OK) {
         return code;
+    }
+    if (preflight_check_functions(m, &f->gate.master->facts,
+                                  &m->transfer.info) != 0) {
+        return EXIT_CODE_REFUSED;
     }
     f->finisher = finishers[1];
     memcpy(f->undo, m->state.undo, sizeof(f->undo));

@@ -217,12 +217,6 @@ static bool take_other(struct follower *f, uint32_t argc,
     } else if (c->code == COMMAND_CODE_SELECT && argc == 2 &&
                number_parse(argv[1], &db)) {
         f->parsed.db = (uint64_t)db;
-    } else if (c->code == COMMAND_CODE_FUNCTION &&
-               !f->has_warned_of_functions) {
-        f->has_warned_of_functions = true;
-        progress_note(&f->move->transfer.progress,
-                      "import: the functions of the source are not moved; a "
-                      "node has no FCALL");
     }
     if (c->code == COMMAND_CODE_FLUSHDB) {
         return f->parsed.db >= STORE_DATABASES;

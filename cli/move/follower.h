@@ -29,7 +29,7 @@ struct follower {
     struct position stored; /* the position that the cluster has stored */
     bool in_transaction, has_begun_copy;
     /* Each flag is set once its message has been shown to the user. */
-    bool is_down, has_warned_of_functions, has_warned_of_sort;
+    bool is_down, has_warned_of_sort;
     uint64_t n_commands; /* commands passed on so far */
     /* Unsupported features that were already reported. */
     struct skipped lacking;

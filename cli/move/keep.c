@@ -28,7 +28,7 @@ static int check_copy(struct move *m)
         return move_fail(
             m, EXIT_CODE_REFUSED,
             "the copy is incomplete; to keep this part, run `concordctl export "
-            "--all-dbs FILE`, then --abort --discard-copy, then `concordctl "
+            "FILE`, then --abort --discard-copy, then `concordctl "
             "import FILE`");
     }
     return EXIT_CODE_OK;

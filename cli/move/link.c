@@ -18,7 +18,7 @@
  * which needs the same rights. */
 #define WITHOUT_PSYNC                                                          \
     "; if it cannot allow PSYNC and REPLCONF, stop its writes and run "        \
-    "`concordctl export --endpoints URL --all-dbs | concordctl import`"
+    "`concordctl export --endpoints URL FILE && concordctl import FILE`"
 
 enum {
     POLL_MS = 50,

@@ -195,7 +195,7 @@ int move_may_delete(struct move *m, const struct origin_facts *master)
         m->transfer.info.message, s->n_keys,
         move_is_finished(m) ? "use the cluster"
         : is_complete ? "stop the source and run --keep-copy (IMPORT RELEASE)"
-                      : "run `concordctl export --all-dbs FILE`");
+                      : "run `concordctl export FILE`");
 }
 
 int move_fail(struct move *m, int code, const char *format, ...)

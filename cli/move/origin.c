@@ -170,6 +170,7 @@ static void parse_memory(struct origin_facts *f, const char *text)
     char policy[INFO_TEXT_MAX];
 
     f->used_bytes = number_of(text, "used_memory");
+    f->n_functions = number_of(text, "number_of_functions");
     f->rss_bytes = number_of(text, "used_memory_rss");
     f->maxmemory = number_of(text, "maxmemory");
     f->ram_bytes = number_of(text, "total_system_memory");

@@ -48,7 +48,7 @@ struct origin_facts {
     uint64_t used_bytes, rss_bytes;
     uint64_t maxmemory, ram_bytes; /* 0: none, or unknown */
     bool may_evict, has_evicted;
-    uint64_t n_expired_fields;
+    uint64_t n_expired_fields, n_functions;
     int64_t clock_offset_ms; /* its time of day minus clock_now_ms() */
     /* Connected replicas, not counting the replication connections of
      * concordctl (n_links). */

@@ -59,6 +59,20 @@ int preflight_check_backlog(const struct origin_facts *f, struct err_info *info)
                    text_bytes(spare, f->backlog_bytes_max));
 }
 
+int preflight_check_functions(const struct move *m,
+                              const struct origin_facts *f,
+                              struct err_info *info)
+{
+    return f->n_functions == 0 || m->in->options.partial
+               ? 0
+               : err_set(info, ERR_INVALID,
+                         "the source has %" PRIu64
+                         " functions, but ConcordKV has no FCALL; "
+                         "run FUNCTION FLUSH there, or move only the keys with "
+                         "--partial",
+                         f->n_functions);
+}
+
 static void report_memory(struct move *m, const struct origin_facts *f)
 {
     char a[TEXT_NUMBER_MAX], b[TEXT_NUMBER_MAX], c[TEXT_NUMBER_MAX];
@@ -171,6 +185,7 @@ static void report_finish(struct move *m)
     int rc = gate_connect(&g, &m->origin, &why);
 
     rc = rc == 0 ? compare_check_rights(&g.master->conn, &why) : rc;
+    rc = rc == 0 ? preflight_check_functions(m, &g.master->facts, &why) : rc;
     if (rc != 0) {
         WARN(m, "--finish would fail: %s", transfer_printable(&why));
     } else {

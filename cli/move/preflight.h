@@ -17,4 +17,10 @@ int preflight_source(struct move *m, const struct position *from);
 int preflight_check_backlog(const struct origin_facts *f,
                             struct err_info *info);
 
+/* Errors: ERR_INVALID (the source has functions, and --partial is not given).
+ */
+int preflight_check_functions(const struct move *m,
+                              const struct origin_facts *f,
+                              struct err_info *info);
+
 #endif

@@ -150,7 +150,7 @@ expect 0 'exported 40,001' export "$dir/all.jsonl"
 grep -q '"expire_at_ms":4102444800000' "$dir/all.jsonl" || fail 'no expiry'
 mkfifo "$dir/pipe"
 for form in resp tsv; do
-    "$ctl" export --format "$form" >"$dir/pipe" 2>"$dir/export" &
+    "$ctl" export --format "$form" --partial >"$dir/pipe" 2>"$dir/export" &
     export=$!
     # The pipe is full, so the export stops in the middle.
     exec 3<"$dir/pipe"

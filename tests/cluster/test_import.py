@@ -20,6 +20,7 @@ CTL, PROGRAM = take_programs()
 GOLDEN = Path(__file__).resolve().parents[1] / 'golden'
 BOTH = {b'a': b'1', b'b': b'2'}
 TOO_LARGE = b'v' * (65 << 20)
+MODULE_VALUE = b'\7\3doc\x81ABCDEFGH\5\2{}\0'
 
 
 def commands(*lines):
@@ -170,7 +171,7 @@ class Import(unittest.TestCase):
                    name='appendonly.aof.bak')
         self.check(commands('SELECT 0', 'INCR a', 'MSET b 2 c old', 'RPUSH l 1',
                             'COPY l c REPLACE', 'DEL l c', 'JSON.SET j . 1'), BOTH,
-                   note='JSON.SET commands: 1')
+                   '--partial', note='JSON.SET commands: 1')
         self.check(commands('INCR a', 'SET b 2'), BOTH, '--format', 'aof')
 
     def test_aof_with_hyperloglog_geo_and_sort_succeeds(self):
@@ -198,10 +199,13 @@ class Import(unittest.TestCase):
                         'EXPIREAT b 4102444800', 'DEL old')
         self.assertEqual((self.load(data), self.keys()), ((0, ''), BOTH))
 
-    def test_part_of_an_aof_is_reported(self):
-        self.assertIn('only a part', self.load(rdb(), name='a.aof.1.base.rdb')[1])
-        self.assertIn('only a part',
-                      self.load(commands('SELECT 0'), name='a.aof.1.incr.aof')[1])
+    def test_part_of_an_aof_needs_partial(self):
+        for data, name in ((rdb(string(b'a', b'1')), 'a.aof.1.base.rdb'),
+                           (commands('SELECT 0', 'SET a 1'), 'a.aof.1.incr.aof')):
+            self.node.flushall()
+            self.check_refused(data, 'only a part', name=name, piped=False)
+            self.assertEqual(self.load(data, '--partial', name=name)[0], 0)
+            self.assertEqual(self.keys(), {b'a': b'1'})
 
     def test_manifest_with_quoted_names_succeeds(self):
         (self.dir / 'aof').mkdir()
@@ -217,16 +221,40 @@ class Import(unittest.TestCase):
         self.check_refused(data[:-30], 'cut off', name='a.aof')
         self.check_refused(b'', 'cut off', name='a.rdb', piped=False)
 
-    def test_string_that_cannot_be_imported_fails_unless_partial(self):
+    def test_data_that_cannot_be_imported_fails_unless_partial(self):
         for data, cause in (
                 (rdb(string(b'a', b'1'), string(b'big', TOO_LARGE)), "64 MiB.*'big'"),
                 (rdb(string(b'a', b'1'), select(20), string(b'k', b'')), 'above 15'),
                 (commands('SELECT 0', 'MSET a 1 k old', b'SET k ' + TOO_LARGE), '64 MiB'),
+                (rdb(string(b'a', b'1'), MODULE_VALUE), "values of modules.*'doc'"),
+                (rdb(MODULE_VALUE) + commands('SET a 1'), "values of modules.*'doc'"),
+                (rdb(b'\xf5\4code', string(b'a', b'1')), 'functions'),
+                (commands('SELECT 0', 'SET a 1', 'FUNCTION LOAD code'), 'FUNCTION'),
+                (commands('SELECT 0', 'SET a 1', 'JSON.SET j . 1'), 'JSON.SET'),
+                (commands('SELECT 0', 'SET a 1', 'SET b 2')[:-3], 'cut off'),
+                (commands('SELECT 0', 'SET a 1', 'MULTI', 'SET b 2'), 'cut off'),
+                (b'key,value,ttl\na,1,60\n', "column 3, 'ttl'"),
+                (b'\tkey\tvalue\n0\ta\t1\n', "column 1, ''"),
                 (commands('SELECT 0', 'SET a 1', 'EVAL x 0'), 'EVAL')):
             self.node.flushall()
             self.check_refused(data, cause + '.*--partial')
             self.assertEqual(self.load(data, '--partial')[0], 0)
             self.assertEqual(self.keys(), {b'a': b'1'})
+
+    def test_options_choose_the_accepted_losses(self):
+        cut = commands('SELECT 0', 'SET a 1', 'SET b 2')[:-3]
+        self.check_refused(cut, 'cut off', '--partial', '--whole-aof')
+        self.check_refused(rdb(MODULE_VALUE), 'modules', '--partial', '--strict')
+        self.check_refused(rdb(MODULE_VALUE), 'modules', '--whole-aof=no')
+        self.check(cut, {b'a': b'1'}, '--strict', '--whole-aof=no')
+        self.check(rdb(string(b'a', b'1'), select(1), MODULE_VALUE), {b'a': b'1'}, '--db', '0')
+
+    def test_database_that_would_hide_keys_is_refused(self):
+        url = f'redis://127.0.0.1:{self.port}/3'
+        for data in rdb(select(1), string(b'a', b'1')), b'{"db":1,"key":"a","value":"1"}\n':
+            self.check_refused(data, 'only in other databases than 3', '--db', '3')
+            self.assertIn('--db', self.ctl('import', data=data, at=[url], code=2))
+            self.assertEqual((self.keys(1), self.keys(3)), ({}, {}))
 
     def test_db_0_selects_only_that_database(self):
         data = rdb(string(b'a', b'0'), select(3), string(b'a', b'3'), select(20),
@@ -254,12 +282,14 @@ class Import(unittest.TestCase):
 
     def test_export_writes_the_format_of_the_name(self):
         texts = [b'', b'key', b'=1+1', b' @x', b'-1', b'+a', b'\t=a', b'a;=b', b'a\n=b',
-                 b"'=a", b'"q", r', b'\\x41', b'\xff\0\r\n', 'ü'.encode(), b' ', 'a\x9b'.encode()]
+                 b"'=a", b'"q", r',
+                 b'"=a"', b'a,=b', b'\\x3d', b'\\=',
+                 b'\\x41', b'\xff\0\r\n', 'ü'.encode(), b' ', 'a\x9b'.encode()]
         wanted = {**{t: t for t in texts}, b'key': b'value', b'plain': b'C:\\a,"b"\nc'}
         self.node.mset(wanted)
         for name in ('o.csv', 'o.json', 'o.JSONL', 'o.tsv', 'o.resp', 'o.aof'):
             self.node.pexpireat('plain', 4102444800000)
-            self.ctl('export', name)
+            self.ctl('export', name, *['--partial'] * (name == 'o.tsv'))
             self.node.flushall()
             self.assertEqual((self.outcome('import', name)[0], self.keys()), (0, wanted))
             self.assertEqual(self.node.ttl('plain') > 0, name != 'o.tsv')
@@ -269,6 +299,9 @@ class Import(unittest.TestCase):
         self.assertEqual(rows['plain'].encode(), wanted[b'plain'])
         for cell in [*rows, *rows.values()]:
             self.assertNotRegex(cell, r'(^|[;\n]) *[-=+@\t\r]')
+        self.assertNotRegex((self.dir / 'o.tsv').read_text(), r'(^|[\t\n,;])[ "]*[-=+@]')
+        self.node.flushall()
+        self.check(b"=a\t-1\n'=b\t\\\\x3d\n", {b'=a': b'-1', b"'=b": b'\\x3d'})
 
     def test_export_of_another_database_imports_back(self):
         self.client(3).mset(BOTH)
@@ -284,8 +317,9 @@ class Import(unittest.TestCase):
         self.assertIn(b"use 'export'", done.stderr)
         self.node.flushall()
         for data in done.stdout, b'key,index,value\njobs,0,a\nother,0,b\njobs,1,c\n':
-            self.check_refused(data, "'jobs' is repeated.*--last-wins", piped=False)
-            self.assertEqual((self.load(data, '--last-wins')[0], self.node.get('jobs')), (0, b'c'))
+            self.check_refused(data, "'jobs' is repeated.*--last-wins", '--partial', piped=False)
+            self.assertEqual(self.load(data, '--partial', '--last-wins')[0], 0)
+            self.assertEqual(self.node.get('jobs'), b'c')
             self.node.flushall()
 
     def test_repeated_keys_are_reported(self):
@@ -305,7 +339,7 @@ class Import(unittest.TestCase):
         self.check_refused(b'key,field,value,expire_at_ms\nk,f,v,4102444800000\n', 'cannot expire')
 
     def test_lines_that_end_with_cr_may_have_cells_of_two_lines(self):
-        for head, end in (b'key,value,note\r', b',\r'), (b'key,value\r', b'\r'), (b'', b'\r'):
+        for head, end in (b'key,value,escaped\r', b',\r'), (b'key,value\r', b'\r'), (b'', b'\r'):
             self.check(head + b'a,"1\n2"' + end + b'b,3' + end, {b'a': b'1\n2', b'b': b'3'})
         self.node.flushall()
         self.check_refused(b'key,value,note\ra,1,\rb,2,\n', 'one kind of line end')
@@ -347,7 +381,7 @@ class Import(unittest.TestCase):
         self.node.set('a', 0, pxat=4102444800000)
         wanted = contents()
         for name in 'all.jsonl', 'all.json', 'all.resp':
-            self.assertEqual(self.outcome('export --all-dbs', name), (0, ''))
+            self.assertEqual(self.outcome('export', name), (0, ''))
             self.node.flushall()
             self.assertIn('other databases: 2', self.outcome('import --db 3', name)[1])
             self.assertEqual(contents(), [b'', wanted[1], b''])

@@ -409,6 +409,16 @@ class NoHarm(Case):
         self.assertCountEqual(re.findall('lacks the command (.*?),', self.notes()),
                               ['fcall', 'function|load'])
 
+    def test_functions_stop_the_switch_unless_partial(self):
+        self.begin(1)
+        self.catch_up(self.start('--follow'))
+        self.redis.call('FUNCTION', 'LOAD',
+                        "#!lua name=l\nredis.register_function('f', function() return 1 end)")
+        self.assertIn('has 1 functions', self.move('--finish', code=3))
+        self.assertEqual(self.writable(), (True, False))
+        self.move('--finish --partial')
+        self.assertEqual(self.writable(), (False, True))
+
     def test_trim_whose_result_redis_hides_stops_the_move(self):
         self.begin(1, 'enable-debug-command yes')
         for line in 'XTRIM x MINID = 1-0 LIMIT 9 ACKED', 'XADD x DELREF MINID = 1-0 9-0 f v':

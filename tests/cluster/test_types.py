@@ -208,7 +208,9 @@ class Types(unittest.TestCase):
     def export_during(self, word, action, *words, cut=False):
         """Return the elements and the warnings of an export in which `action` follows a page."""
         proxy = Interrupter(self.port, word, action, cut)
-        done = self.ctl.run('export --direct --quiet', *words, at=[f'127.0.0.1:{proxy.port}'])
+        done = self.ctl.run('export --db 0 --direct --quiet', *words, code=None,
+                            at=[f'127.0.0.1:{proxy.port}'])
+        self.assertEqual(done.returncode, 3 if b'changed' in done.stderr else 0, done.stderr)
         self.assertGreaterEqual(proxy.count, 3)
         rows = [row for line in done.stdout.splitlines() for row in json.loads(line)['value']]
         return rows, done.stderr
@@ -245,6 +247,7 @@ class Types(unittest.TestCase):
     def test_huge_collection_without_temporary_file_is_dumped(self):
         self.fill_huge_hashes()
         self.node('CONFIG', 'RESETSTAT')
+        connect(self.port, 1)('FLUSHDB')
         in_pages = self.ctl('export')
         self.assertEqual(self.dump_calls(), 0)
         env = {'TMPDIR': str(self.dir / 'absent')}

@@ -118,8 +118,12 @@ static void write_rdb(const struct invocation *in, struct export *ex)
     }
     progress_init(&t->progress, stderr, "export", "records", clock_now_ms());
     t->progress.quiet = o->quiet;
+    if (t->code == EXIT_CODE_OK && store_is_copy(s.store)) {
+        export_omit(in, ex, "export a moment after its end",
+                    "a move was in progress, so keys may be missing");
+    }
     struct options wanted = *o;
-    wanted.all_dbs |= !o->seen.has[OPTION_DB] || in->db_inherited;
+    wanted.all_dbs |= !transfer_has_db(in);
     int version =
         t->code == 0 ? rdb_write(ex->out, s.store, s.clock_ms, &wanted, t) : 0;
     if (version <= 0) {
@@ -131,10 +135,6 @@ static void write_rdb(const struct invocation *in, struct export *ex)
             &t->progress,
             "export: the last write is of %s; RDB version %d needs %s",
             utc_format(time, s.clock_ms), version, readers_of(version));
-    }
-    if (version > 0 && store_is_copy(s.store)) {
-        progress_note(&t->progress, "export: warning: a move was in "
-                                    "progress, so keys may be missing");
     }
     state_close(&s);
 }

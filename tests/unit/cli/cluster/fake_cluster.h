@@ -277,7 +277,7 @@ static int fake_run(int node, const redisReply *command, char *out, size_t size)
         fake.number += atoi(command->element[2]->str);
         return snprintf(out, size, ":%d\r\n", (int)fake.number);
     }
-    if (strcmp(name, "PEXPIRETIME") == 0 && fake.knows_expiry) {
+    if (strcmp(name, fake.knows_expiry ? "PEXPIRETIME" : "PTTL") == 0) {
         /* Every third key has a TTL. */
         return snprintf(out, size, ":%d\r\n", at % 3 == 0 ? 1000 + at : -1);
     }

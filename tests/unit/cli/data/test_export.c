@@ -119,7 +119,7 @@ static void test_export_node_without_pexpiretime_succeeds(void **state)
     fake.knows_expiry = false;
     export_run(&ex);
     check_complete(N_KEYS);
-    assert_int_equal(ex.n_expiring, 0);
+    assert_int_equal(ex.n_expiring, (N_KEYS + 2) / 3);
     end();
 }
 

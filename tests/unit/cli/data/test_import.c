@@ -322,6 +322,23 @@ static void test_import_refused_token_is_no_failure(void **state)
     end();
 }
 
+static void test_import_doubt_without_token_is_not_repeated(void **state)
+{
+    (void)state;
+    static const enum fake_fault faults[] = {FAKE_DIE_AFTER,
+                                             FAKE_UNKNOWN_APPLIED};
+    for (size_t i = 0; i < sizeof(faults) / sizeof(faults[0]); i++) {
+        begin(9, 64);
+        im.transfer.client.uses_once = true;
+        fake_add_fault(1, FAKE_OLD_NODE);
+        fake_add_fault(1 + 4, faults[i]);
+        assert_int_equal(import_run(&im), EXIT_CODE_UNKNOWN);
+        assert_non_null(strstr(im.transfer.info.message, "no token"));
+        assert_in_range(import_resume_line(&im), 1, 4);
+        end();
+    }
+}
+
 static void test_import_refused_batch_names_its_record(void **state)
 {
     (void)state;
@@ -400,6 +417,7 @@ int main(void)
         cmocka_unit_test(test_import_with_tokens_executes_each_record_once),
         cmocka_unit_test(test_import_many_records_share_a_token),
         cmocka_unit_test(test_import_refused_token_is_no_failure),
+        cmocka_unit_test(test_import_doubt_without_token_is_not_repeated),
         cmocka_unit_test(test_import_refused_batch_names_its_record),
         cmocka_unit_test(test_import_restarts_of_a_shared_key_have_pauses),
         cmocka_unit_test(test_import_interrupted_reads_outstanding_replies),

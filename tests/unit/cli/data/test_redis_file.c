@@ -150,8 +150,8 @@ static void test_redis_file_keys_become_commands(void **state)
     assert_non_null(strstr(text, "*5 $3 SET $7 expires $1 v $4 PXAT $13 "
                                  "4102444800000 "));
     assert_null(strstr(text, "other")); /* in database 3 */
-    assert_int_equal(n_skipped("keys of other databases"), 1);
-    assert_int_equal(file.skipped.n_rows, 1);
+    assert_int_equal(file.skipped.n_elsewhere, 1);
+    assert_int_equal(file.skipped.n_rows, 0);
     assert_int_equal(count(text, " RPUSH "), 2);
     assert_int_equal(count(text, " SADD "), 3);
     assert_int_equal(count(text, " ZADD "), 2);
@@ -257,7 +257,8 @@ static void test_redis_file_replaced_string_is_not_imported(void **state)
         snprintf(script, sizeof(script), "MSET s old k v;COPY l k;%s",
                  commands[i]);
         assert_string_equal(commands_of_aof(script), K_IS_V);
-        assert_int_equal(file.skipped.n_losses, 0);
+        assert_int_equal(file.skipped.n_losses,
+                         strstr(script, "module") != NULL);
     }
 }
 
@@ -343,7 +344,7 @@ static void test_redis_file_old_types_are_read(void **state)
                         "*5 $3 SET $1 k $1 v $4 PXAT $13 4102444800000 *4 $5 "
                         "RPUSH $1 l $1 a $1 b " OLD_ZSET);
     assert_int_equal(file.error.code, 0);
-    assert_int_equal(n_skipped("module values"), 1);
+    assert_int_equal(n_skipped("values of modules"), 1);
 }
 
 static void test_redis_file_damage_is_reported(void **state)
@@ -438,7 +439,7 @@ static void test_redis_file_manifest_lists_the_files(void **state)
                         "*5 $3 SET $1 k $2 vw $4 PXAT $13 4102444800000 "
                         "*5 $5 RPUSH $1 l $1 1 $1 a $1 b " COUNTER OLD_ZSET);
     assert_int_equal(file.error.code, 0);
-    assert_int_equal(n_skipped("module values"), 1);
+    assert_int_equal(n_skipped("values of modules"), 1);
     /* Only the last file may be incomplete. */
     write_file("b.aof", data, size - 9);
     (void)commands_of(folder);

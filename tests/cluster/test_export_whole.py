@@ -1,0 +1,100 @@
+#!/usr/bin/python3
+"""An export has all data or fails, and stays private. Arguments: concordctl concordkv."""
+import json
+import os
+import unittest
+
+from testbed import Cluster, Ctl, Redis, take_programs, until
+
+CTL, PROGRAM = take_programs()
+
+
+class Export(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        os.umask(0o022)
+        cls.cluster = cls.enterClassContext(Cluster(CTL, PROGRAM, 1))
+        cls.dir = cls.cluster.dir
+        cls.node = cls.cluster.nodes[0]
+        cls.node.start('--rdb-file', cls.dir / 'saved.rdb')
+        cls.cluster.start()
+        cls.ctl = Ctl(CTL, at=[cls.node.address], cwd=cls.dir)
+
+    def setUp(self):
+        self.ctl('flushall')
+        self.ctl('put a 0')
+
+    def keys(self, *options, **how):
+        rows = map(json.loads, self.ctl('export', *options, **how).splitlines())
+        return [(row.get('db'), row['key']) for row in rows]
+
+    def check_needs_partial(self, line, cause, **how):
+        """Return what --partial exports."""
+        file = self.dir / line.split()[0]
+        file.write_text('earlier')
+        self.assertRegex(self.ctl('export', *line.split(), code=3, **how), cause + '.*--partial')
+        self.assertEqual(file.read_text(), 'earlier')
+        self.assertRegex(self.ctl.run('export --partial', *line.split(), **how).stderr, cause)
+        return file.read_text()
+
+    def test_databases_are_named_if_others_have_keys(self):
+        self.assertEqual(self.keys(), [(None, 'a')])
+        self.assertEqual(self.keys('--all-dbs'), [(0, 'a')])
+        self.ctl('put b 1 --db 15')
+        for at in self.node.address, f'redis://{self.node.address}/15':
+            self.assertEqual(self.keys(at=[at]), [(0, 'a'), (15, 'b')])
+        self.assertEqual(self.keys('--db', 0), [(None, 'a')])
+        self.assertEqual(self.keys('--match', 'a*'), [(None, 'a')])
+        self.assertEqual(self.keys('--match', 'b*'), [(15, 'b')])
+
+    def test_table_without_other_databases_needs_partial(self):
+        self.ctl('put b 1 --db 2')
+        self.assertEqual(self.check_needs_partial('all.tsv', 'database 2 has keys'), 'a\t0\n')
+        self.assertEqual(self.ctl.run('export --format csv', code=3).stdout, '')
+        self.assertEqual(self.ctl('export --format tsv --match a'), 'a\t0\n')
+        self.assertEqual(self.ctl('export --format tsv --db 2'), 'b\t1\n')
+
+    def test_tsv_without_expiry_times_needs_partial(self):
+        self.node.call('EXPIRE', 'a', 1000)
+        self.assertEqual(self.check_needs_partial('all.tsv', '1 keys have expiry'), 'a\t0\n')
+
+    def test_denied_databases_must_be_empty(self):
+        self.node.call(*'ACL SETUSER few reset on >secret ~* +@all -select'.split())
+        self.addCleanup(self.node.call, 'ACL', 'DELUSER', 'few')
+        login = {'env': {'CONCORDKV_PASSWORD': 'secret'}}
+        self.assertEqual(self.keys('--user', 'few', **login), [(None, 'a')])
+        self.ctl('put b 1 --db 2')
+        for right in '+info', '-info':
+            self.node.call('ACL', 'SETUSER', 'few', right)
+            self.check_needs_partial('all.jsonl --user few', 'cannot read the other', **login)
+            self.assertEqual(self.keys('--user', 'few', '--db', 0, **login), [(None, 'a')])
+
+    def start_redis(self, label, *options):
+        redis = self.enterContext(Redis(self.dir, *options, label=label)).start()
+        until(lambda: redis.call('SET', 'k', 'v', 'EX', 1000))
+        return redis
+
+    def test_redis_with_few_databases_succeeds(self):
+        redis = self.start_redis('few', '--databases', 2)
+        redis.call('MOVE', 'k', 1)
+        self.assertEqual(self.keys(at=[redis.address]), [(1, 'k')])
+
+    def test_redis_with_databases_above_15_needs_partial(self):
+        redis = self.start_redis('many', '--databases', 20)
+        redis.call('MOVE', 'k', 16)
+        self.check_needs_partial('all.jsonl', 'above 15', at=[redis.address])
+
+    def test_redis_without_pexpiretime_keeps_its_expiry_times(self):
+        redis = self.start_redis('old', '--rename-command', 'PEXPIRETIME', '')
+        self.ctl('import', data=self.ctl('export', at=[redis.address]))
+        self.assertAlmostEqual(self.node.call('TTL', 'k'), 1000, delta=500)
+
+    def test_files_are_private(self):
+        self.node.call('SAVE')
+        self.assertEqual((self.dir / 'saved.rdb').stat().st_mode & 0o777, 0o640)
+        for name in 'new.jsonl', 'new.rdb':
+            self.ctl('export', name)
+            self.assertEqual((self.dir / name).stat().st_mode & 0o777, 0o600)
+
+
+unittest.main()
