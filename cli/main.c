@@ -13,6 +13,7 @@
 #include "cli/verb/command_line.h"
 #include "cli/verb_table.h"
 #include "util/byte.h"
+#include "util/password.h"
 #include "util/slab.h"
 #include "util/value.h"
 
@@ -98,6 +99,7 @@ int main(int argc, char **argv)
 #ifndef __SANITIZE_ADDRESS__ /* it checks only what comes from malloc */
     slab_enable();           /* for the verbs that load a store */
 #endif
+    argv = password_hide_arguments(argc, argv);
     in.table = verb_table;
     int rc = command_line_parse(&in, argc, argv, &info);
     if (rc == ERR_EXISTS) {

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 #include "util/value.h"
 
@@ -153,4 +154,77 @@ int password_read(const char *path, struct passwords *out,
     }
     memcpy(out->first, text, size);
     return 0;
+}
+
+static bool is_one_of(const char *word, size_t size, const char *const *names)
+{
+    while (*names != NULL &&
+           (strlen(*names) != size || strncasecmp(word, *names, size) != 0)) {
+        names++;
+    }
+    return *names != NULL;
+}
+
+/* Whether the words have a password. With `hides`, overwrite each. */
+static bool scan_words(char *const *words, int n_words, bool hides)
+{
+    /* The value of an option may be a password, and any word after a keyword.
+     */
+    static const char *const options[] = {"-a", "--pass", "--password", NULL};
+    static const char *const keywords[] = {
+        "AUTH", "AUTH2", "SETUSER", "requirepass", "masterauth", NULL};
+    bool follows_option = false, follows_keyword = false, has_any = false;
+
+    for (int i = 0; i < n_words; i++) {
+        char *word = words[i];
+        size_t size = strlen(word), name_size = strcspn(word, "="), offset;
+        size_t n = err_find_password(word, size, &offset);
+        bool is_option = is_one_of(word, name_size, options);
+
+        if (follows_option || follows_keyword) {
+            offset = 0;
+            n = size;
+        } else if (is_option && name_size < size) {
+            offset = name_size + 1;
+            n = size - offset;
+        }
+        follows_option = is_option && name_size == size;
+        follows_keyword |= is_one_of(word, size, keywords);
+        has_any |= n > 0;
+        memset(word + offset, '*', hides ? n : 0);
+    }
+    return has_any;
+}
+
+bool password_is_among(char *const *words, int n_words)
+{
+    return scan_words(words, n_words, false);
+}
+
+char **password_hide_arguments(int argc, char **argv)
+{
+    static char **copy; /* the pointers, and then the words */
+    size_t size = ((size_t)argc + 1) * sizeof *copy;
+
+    for (int i = 0; i < argc; i++) {
+        size += strlen(argv[i]) + 1;
+    }
+    copy = calloc(1, size);
+    if (copy == NULL) {
+        return argv;
+    }
+    char *end = (char *)(copy + argc + 1);
+    for (int i = 0; i < argc; i++) {
+        copy[i] = end;
+        end = stpcpy(end, argv[i]) + 1;
+    }
+    (void)scan_words(argv, argc, true);
+    return copy;
+}
+
+bool password_may_follow(const char *error)
+{
+    /* A server that lacks the command says so, in various words. */
+    return strncmp(error, "DENIED ", 7) != 0 &&
+           (strncmp(error, "ERR ", 4) != 0 || strstr(error, "command") != NULL);
 }

@@ -196,6 +196,13 @@ static bool begin_login(struct link *l)
     return size == 0 || link_send(l, text, size) == (ssize_t)size;
 }
 
+static bool begin_probe(struct link *l)
+{
+    static const char text[] = "*1\r\n$5\r\n" PASSWORD_PROBE "\r\n";
+    l->state = LINK_PROBE;
+    return link_send(l, text, strlen(text)) == (ssize_t)strlen(text);
+}
+
 static bool continue_login(struct link *l)
 {
     char buffer[LINK_RECEIVE_MIN];
@@ -204,6 +211,12 @@ static bool continue_login(struct link *l)
     while (n > 0 && at < buffer + n) {
         if (!reply_parse(&l->reply, &at, buffer + n)) {
             continue;
+        }
+        if (l->state == LINK_PROBE) {
+            return (l->reply.type == '+' ||
+                    (l->reply.type == '-' &&
+                     password_may_follow(l->reply.text))) &&
+                   begin_login(l);
         }
         if (l->reply.type != '+' || l->n_awaited == 0) {
             if (strncmp(l->reply.text, "WRONGPASS", 9) == 0) {
@@ -236,7 +249,7 @@ static bool finish_connecting(struct link *l)
     if (own->tls == NULL ||
         (l->node == LINK_GATEWAY && links.is_gateway_plain)) {
         link_want_send(l, false);
-        return begin_login(l);
+        return own->password != NULL ? begin_probe(l) : begin_login(l);
     }
     l->ssl = tls_client_new(own->tls, l->fd,
                             own->tls_name != NULL ? own->tls_name

@@ -1,6 +1,7 @@
 /*
- * A non-blocking connection to a node. Opening it takes these steps: TCP, TLS,
- * the login of cli/cluster/credentials.h, and SELECT of the database.
+ * A non-blocking connection to a node. Opening it takes these steps: TCP, TLS
+ * or PASSWORD_PROBE, the login of cli/cluster/credentials.h, and SELECT of the
+ * database.
  */
 #ifndef BENCH_CLUSTER_LINK_H
 #define BENCH_CLUSTER_LINK_H
@@ -16,6 +17,7 @@ enum link_state {
     LINK_CLOSED,
     LINK_CONNECTING,
     LINK_HANDSHAKE,
+    LINK_PROBE,
     LINK_LOGIN,
     LINK_OPEN
 };

@@ -16,6 +16,7 @@
 #include "bench/cluster/variables.h"
 #include "cli/output/clock.h"
 #include "util/number.h"
+#include "util/password.h"
 
 enum { EXIT_WRONG = 1, EXIT_FAILED, EXIT_REFUSED };
 
@@ -316,6 +317,7 @@ static int conclude(void)
 
 int main(int argc, char **argv)
 {
+    argv = password_hide_arguments(argc, argv);
     options_parse(&options, argc, argv);
     clock_catch_signals();
     loop_open();

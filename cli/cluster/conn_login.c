@@ -39,6 +39,23 @@ static int log_in(struct conn *c, const struct credentials *own,
     return rc;
 }
 
+/* Check that the server serves this connection without TLS. */
+static int probe_plain(struct conn *c, int64_t deadline_ms,
+                       struct err_info *info)
+{
+    const char *args[] = {PASSWORD_PROBE};
+    struct request command = {1, args, NULL};
+    redisReply *reply;
+    bool sent;
+    int rc = conn_call(c, &command, deadline_ms, &reply, &sent, info);
+    if (rc == 0 && reply->type == REDIS_REPLY_ERROR &&
+        !password_may_follow(reply->str)) {
+        rc = conn_fail_reply(c, ERR_AGAIN, "cannot log in to", reply, info);
+    }
+    freeReplyObject(reply);
+    return rc;
+}
+
 static int authenticate(struct conn *c, const struct credentials *own,
                         int64_t deadline_ms, struct err_info *info)
 {
@@ -49,6 +66,8 @@ static int authenticate(struct conn *c, const struct credentials *own,
                                 strcmp(c->peer.host, own->nameless.host) == 0;
         rc = conn_tls_start(c, own->tls, skips_name_check ? "" : own->tls_name,
                             deadline_ms, info);
+    } else if (own->password != NULL) {
+        rc = probe_plain(c, deadline_ms, info);
     }
     if (rc == 0 && (own->tls != NULL || own->password != NULL)) {
         rc = log_in(c, own, deadline_ms, info);

@@ -10,7 +10,6 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
-#include <strings.h>
 #include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -19,6 +18,7 @@
 #include "cli/shell/shell.h"
 #include "cli/shell/complete.h"
 #include "cli/shell/keyboard.h"
+#include "util/password.h"
 
 enum { HISTORY_LINES = 1000, HISTORY_PATH_MAX = 1024 };
 
@@ -151,13 +151,23 @@ static void find_history(struct editor *e)
     snprintf(e->history_path, sizeof(e->history_path), "%s/history", dir);
 }
 
+/* Quotes count as spaces, so that a line with a stray one is checked too. */
 static bool is_saved(const char *line)
 {
+    struct words w;
     size_t offset;
-    return line[0] != ' ' && line[0] != '\n' &&
-           err_find_password(line, strlen(line), &offset) == 0 &&
-           strcasestr(line, "auth ") == NULL &&
-           strcasestr(line, "setuser ") == NULL;
+    char *plain = strdup(line);
+    for (char *at = plain; at != NULL && (at = strpbrk(at, "\"'")) != NULL;) {
+        *at = ' ';
+    }
+    bool is_split = plain != NULL && words_split(&w, plain, NULL) == 0;
+    bool is_public = is_split && !password_is_among(w.words, w.n_words) &&
+                     err_find_password(line, strlen(line), &offset) == 0;
+    if (is_split) {
+        words_close(&w);
+    }
+    free(plain);
+    return is_public && line[0] != ' ' && line[0] != '\n';
 }
 
 static void save_line(struct editor *e, const char *line)
