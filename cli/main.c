@@ -38,7 +38,12 @@ static int find_endpoints(struct invocation *in, struct endpoint_login *url)
         text = getenv("CONCORDKV_ENDPOINTS");
         source = "CONCORDKV_ENDPOINTS";
     }
-    if (text == NULL || text[0] == '\0') {
+    if (text != NULL && text[0] == '\0') {
+        return verb_fail(EXIT_CODE_USAGE,
+                         "%s is empty; set it to host:port, or unset it",
+                         source);
+    }
+    if (text == NULL) {
         in->endpoints_guessed = true;
         if (local_init(&local, NULL, &info) == 0 &&
             local_load(&local, &info) == 0) {

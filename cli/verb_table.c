@@ -154,10 +154,11 @@ static const struct verb verbs[] = {
      .group = "keys",
      .usage = "COMMAND [ARGUMENT...]",
      .summary = "send any Redis command and print the reply",
-     .details = "Options must precede COMMAND; one that follows it is refused. "
-                "After 'exec --',\nevery word is sent. MULTI, WATCH and SELECT "
-                "need the shell. The wait of a\nblocking command does not "
-                "count towards --timeout.\nA command that is no verb needs no "
+     .details = "Options must precede COMMAND; one of concordctl or redis-cli "
+                "that follows it is\nrefused. After 'exec --', every word is "
+                "sent. MULTI, WATCH and SELECT need the\nshell. The wait of a "
+                "blocking command does not count towards --timeout.\nA command "
+                "that is no verb needs no "
                 "'exec', and takes options anywhere:\n'concordctl hgetall "
                 "user:1 --db 2'.",
      .example = "exec SET greeting hello NX",

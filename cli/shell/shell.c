@@ -15,7 +15,6 @@
 #include "cli/output/text.h"
 #include "cli/output/clock.h"
 #include "cli/verb/command_line.h"
-#include "cli/verb/effect.h"
 #include "cli/output/reply_print.h"
 #include "node/command/command.h"
 #include "util/number.h"
@@ -332,22 +331,17 @@ static int call(struct shell *p, const struct words *w, redisReply **reply,
     return code;
 }
 
-/* Redis commands have no options. A person who types --dry-run expects no
- * change; a line from a pipe is sent as it is. */
-static int check_arguments(struct shell *p, const struct words *w)
+static int check_arguments(struct shell *p, struct words *w)
 {
-    for (int i = 1; i < w->n_words; i++) {
-        if (w->is_quoted[i]) {
-            continue;
-        }
-        if (option_find(w->words[i]) == OPTION_DRY_RUN &&
-            isatty(STDIN_FILENO)) {
-            return refuse_line(p,
-                               "nothing was sent: a Redis command has no "
-                               "--dry-run; use 'del KEY --dry-run', or quote "
-                               "the word to send it");
-        }
-        effect_warn_argument(w->words[i], "quote it to omit this warning");
+    struct err_info info;
+    int mark =
+        command_line_check_data(w->words, w->is_quoted, w->n_words, &info);
+    if (mark < 0) {
+        err_add(&info, ", or quote it");
+        return refuse_line(p, info.message);
+    }
+    if (mark > 0) {
+        words_remove(w, mark);
     }
     return EXIT_CODE_OK;
 }
@@ -372,7 +366,7 @@ static int check_exec(const redisReply *reply)
     return EXIT_CODE_OK;
 }
 
-static int run_command(struct shell *p, const struct words *w)
+static int run_command(struct shell *p, struct words *w)
 {
     struct err_info info = {0, ""};
     redisReply *reply = NULL;
@@ -560,6 +554,12 @@ int shell_run(struct shell *p, const char *line)
         return p->code;
     }
     int code = words.n_words == 0 ? EXIT_CODE_OK : run_words(p, &words);
+    if (code != EXIT_CODE_OK && is_named(&words, "SELECT") &&
+        !isatty(STDIN_FILENO)) {
+        (void)verb_fail(code, "SELECT has failed; the later lines are not run, "
+                              "because they would use another database");
+        p->quit = true;
+    }
     words_close(&words);
     fflush(stdout);
     p->code = code != EXIT_CODE_OK ? code : p->code;

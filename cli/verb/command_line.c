@@ -276,20 +276,49 @@ bool command_line_is_option(const struct verb *verb, char *const *words,
            strchr(words[at], '=') != NULL;
 }
 
-/* "exec DEL k --db 3" can mean one key or three, and a wrong guess loses data.
- * A verb that does not connect changes nothing. */
-static int check_verbatim(const struct verb *verb, char **argv, int argc,
-                          int at, struct err_info *info)
+/* Only a known name is printed, because other text can be a password. */
+static int refuse_as_data(const char *word, struct err_info *info)
 {
-    if (!verb->options.has[OPTION_ENDPOINTS] ||
-        !command_line_is_option(verb, argv, argc, at)) {
-        return 0;
+    return err_set(info, ERR_INVALID,
+                   "nothing was sent: a Redis command has no option '%.*s'; to "
+                   "send the word as data, put '--' before it",
+                   (int)strcspn(word, "="), word);
+}
+
+int command_line_check_data(char *const *words, const bool *is_quoted,
+                            int n_words, struct err_info *info)
+{
+    int mark = 0;
+    for (int i = 1; i < n_words; i++) {
+        if (is_quoted != NULL && is_quoted[i]) {
+            continue;
+        }
+        if (habit_is_any_option(words[i])) {
+            return mark > 0 ? mark : refuse_as_data(words[i], info);
+        }
+        mark = mark == 0 && strcmp(words[i], "--") == 0 ? i : mark;
     }
-    return err_set(
-        info, ERR_INVALID,
-        "nothing was sent: put the option '%.*s' before the command, "
-        "or begin with '%s --' to send it as an argument",
-        (int)strcspn(argv[at], "="), argv[at], verb->name);
+    return 0;
+}
+
+/* Take the rest of the line, from the first argument of a verbatim verb on. A
+ * verb that does not connect changes nothing, so its words are not checked. */
+static int take_verbatim(struct invocation *in, char **words, int n_words,
+                         struct err_info *info)
+{
+    int mark = in->verb->options.has[OPTION_ENDPOINTS]
+                   ? command_line_check_data(words, NULL, n_words, info)
+                   : 0;
+    if (mark < 0) {
+        err_add(info, "; options of 'exec' precede the command");
+        return mark;
+    }
+    for (int i = 0; i < n_words; i++) {
+        if (i == 0 || i != mark) {
+            in->args[in->n_args++] = words[i];
+        }
+    }
+    return 0;
 }
 
 /* Whether the -h at argv[at] is followed by a host. After the verb, it always
@@ -328,13 +357,15 @@ static int take_option(struct invocation *in, struct parse *p, char **argv,
 static int finish_parse(struct invocation *in, const struct parse *p,
                         struct err_info *info)
 {
-    static const char about_h[] =
-        "-h means --help here; for a host, use --endpoints HOST:PORT";
-    if (p->has_h && p->habits.is_used) {
-        return err_set(info, ERR_INVALID, "%s", about_h);
+    /* Help would make "set k v -h host" look like a successful write. */
+    int n_names = p->is_implied;
+    if (p->is_implied && in->n_args > 1) {
+        n_names += in->verb->is_implied_by(in->args[0], in->args[1]);
     }
-    if (p->has_h && in->n_args > (p->is_implied ? 1 : 0)) {
-        verb_fail(0, "warning: %s", about_h);
+    if (p->has_h && (p->habits.is_used || in->n_args > n_names)) {
+        return err_set(
+            info, ERR_INVALID,
+            "-h means --help here; for a host, use --endpoints HOST:PORT");
     }
     if (p->help || in->options.help || in->options.version) {
         return ERR_EXISTS;
@@ -366,17 +397,11 @@ int command_line_parse(struct invocation *in, int argc, char **argv,
     for (int at = 1; at < argc;) {
         const char *word = argv[at];
         const char *next = at + 1 < argc ? argv[at + 1] : NULL;
-        bool verbatim = in->verb != NULL && in->verb->verbatim &&
-                        in->n_args > 0 && !p.is_implied;
-        if (verbatim && check_verbatim(in->verb, argv, argc, at, info) != 0) {
-            return ERR_INVALID;
-        }
-        if (strcmp(word, "--") == 0 && !verbatim) {
+        if (strcmp(word, "--") == 0) {
             take_rest(in, argv, argc, at + 1);
             break;
         }
-        if (!verbatim &&
-            (p.is_implied ? is_option_of_command(word) : is_option(word))) {
+        if (p.is_implied ? is_option_of_command(word) : is_option(word)) {
             int used = take_option(in, &p, argv, argc, at, info);
             if (used < 0) {
                 return used;
@@ -390,9 +415,16 @@ int command_line_parse(struct invocation *in, int argc, char **argv,
         if (rc < 0) {
             return rc;
         }
-        if (rc > 0 && p.is_implied) {
-            effect_warn_argument(
-                word, "put an option before the command, and data after --");
+        if (rc > 0 && p.is_implied && habit_is_any_option(word)) {
+            rc = refuse_as_data(word, info);
+            err_add(info, "; options of redis-cli precede the command");
+            return rc;
+        }
+        if (rc > 0 && !p.is_implied && in->verb->verbatim) {
+            if (take_verbatim(in, argv + at, argc - at, info) != 0) {
+                return ERR_INVALID;
+            }
+            break;
         }
         if (rc > 0) {
             in->args[in->n_args++] = argv[at];

@@ -25,6 +25,13 @@ struct option_set command_line_options(const struct verb *verb);
 bool command_line_is_option(const struct verb *verb, char *const *words,
                             int n_words, int at);
 
+/* Check a Redis command for words that look like options: "DEL k --dry-run" can
+ * mean one key or two, and a wrong guess loses data. Such a word is data only
+ * if it is quoted, or follows "--". is_quoted can be NULL. Returns the position
+ * of that "--", which must not be sent, or 0. Errors: ERR_INVALID. */
+int command_line_check_data(char *const *words, const bool *is_quoted,
+                            int n_words, struct err_info *info);
+
 /* Print what was requested: the version, help of the verb, or all verbs. */
 void command_line_print_help(FILE *out, const struct invocation *in);
 

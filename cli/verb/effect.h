@@ -1,6 +1,5 @@
 /* Reports the options of a valid command line that have no effect. These are
- * warnings on stderr, because scripts and aliases pass such options. They are
- * omitted if stderr is the pipe that carries the result. */
+ * warnings on stderr, because scripts and aliases pass such options. */
 #ifndef CLI_VERB_EFFECT_H
 #define CLI_VERB_EFFECT_H
 
@@ -16,8 +15,5 @@ void effect_warn(const struct invocation *in, const struct option_set *ignored,
 /* Warn if a key or prefix among the arguments looks like a pattern, or like the
  * cursor of SCAN. */
 void effect_warn_literal(const struct invocation *in);
-
-/* Warn if an argument of a Redis command is the name of an option. */
-void effect_warn_argument(const char *word, const char *advice);
 
 #endif

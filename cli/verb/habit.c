@@ -120,6 +120,27 @@ bool habit_is_option(const char *word)
     return word[0] == '-' && find_option(word) != NULL;
 }
 
+bool habit_is_any_option(const char *word)
+{
+    /* The other options of redis-cli, but for the numbers -2 and -3. */
+    static const char others[] =
+        " -s -t -r -i -X -d -D --askpass --cacertdir --insecure --tls-ciphers"
+        " --tls-ciphersuites --no-raw --quoted-input --csv --quoted-json"
+        " --show-pushes --latency-history --latency-dist --lru-test --replica"
+        " --slave --functions-rdb --pipe-timeout --bigkeys --memkeys"
+        " --memkeys-samples --keystats --keystats-samples --cursor --top"
+        " --hotkeys --quoted-pattern --intrinsic-latency --eval --ldb"
+        " --ldb-sync-mode --cluster --verbose ";
+    char padded[32];
+    if (word[0] != '-' || word[strcspn(word, " =")] == ' ') {
+        return false;
+    }
+    (void)snprintf(padded, sizeof padded, " %.*s ", (int)strcspn(word, "="),
+                   word);
+    return option_find(word) >= 0 || find_option(word) != NULL ||
+           strstr(others, padded) != NULL;
+}
+
 int habit_take(struct habits *h, struct options *o, char **args, int n_args,
                int at, struct err_info *info)
 {

@@ -17,7 +17,10 @@ struct habits {
  * "get --prefix"; NULL if there is none. second can be NULL. */
 const char *habit_advice(const char *first, const char *second);
 
+/* Whether habit_take knows the word. */
 bool habit_is_option(const char *word);
+/* Whether the word is an option of concordctl, of redis-cli or of the table. */
+bool habit_is_any_option(const char *word);
 
 /* Like option_take, but returns 0 if args[at] is no option of another tool.
  * No message has a password. */

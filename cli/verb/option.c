@@ -83,6 +83,10 @@ static int option_set_value(struct options *o, const struct option_spec *spec,
         *(bool *)field = rc == 1;
         break;
     case TEXT:
+        if (value[0] == '\0' && !option_credentials.has[spec - specs]) {
+            rc = err_set(&why, ERR_INVALID,
+                         "the value is empty; give one, or omit the option");
+        }
         *(const char **)field = value;
         break;
     case COUNT:

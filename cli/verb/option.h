@@ -3,7 +3,11 @@
  * An option may precede or follow its verb. Each verb has the set of
  * options that it takes. If an option is repeated, its last value counts, so
  * that a user can override an alias. Only the filters of struct options that
- * are lists keep all values. */
+ * are lists keep all values.
+ *
+ * An empty value is refused, because an unset variable of a script must not
+ * select a default. Only option_credentials can be empty, which overrides their
+ * variables. */
 #ifndef CLI_VERB_OPTION_H
 #define CLI_VERB_OPTION_H
 

@@ -63,6 +63,16 @@ int words_split(struct words *w, const char *line, struct err_info *info)
     }
 }
 
+void words_remove(struct words *w, int at)
+{
+    for (w->n_words--; at < w->n_words; at++) {
+        w->words[at] = w->words[at + 1];
+        w->sizes[at] = w->sizes[at + 1];
+        w->is_quoted[at] = w->is_quoted[at + 1];
+    }
+    w->words[at] = NULL;
+}
+
 void words_close(struct words *w)
 {
     free(w->bytes);

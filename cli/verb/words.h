@@ -24,6 +24,7 @@ struct words {
 /* Errors: ERR_INVALID (a quote is not closed, or not followed by a space),
  * ERR_TOOBIG, ERR_NOMEM. */
 int words_split(struct words *w, const char *line, struct err_info *info);
+void words_remove(struct words *w, int at);
 void words_close(struct words *w);
 
 #endif

@@ -60,25 +60,70 @@ class Habits(unittest.TestCase):
         self.assertIn('shell itself', self.ctl('shell', data='status -a sesame\n', code=2))
 
     def test_released_lines_keep_their_meaning(self):
-        for line in '-h get', 'get -h', 'get k -h host':
+        for line in '-h get', 'get -h', 'get k -h':
             self.assertEqual(self.ctl(line), self.ctl('get --help'))
         for line in '-h', '-h local', '-h help':
             self.assertEqual(self.ctl(line), self.ctl('--help'))
-        self.assertEqual(self.ctl('rpush l -a x -n 2 -p'), '5\n')
         self.assertEqual(self.keys('user:*'), ['user:*x'])
         self.ctl('del', code=2)
-        self.assertEqual(self.ctl('scan o*', stderr=subprocess.STDOUT), '')
-        # A misplaced host must not look like a successful write.
-        self.assertIn('--endpoints', self.ctl('-p 1 set k v -h backup', code=2))
-        self.assertIn('--endpoints', self.ctl.run('set k v -h backup').stderr)
 
-    def test_option_that_is_sent_as_data_is_reported(self):
-        done = self.ctl.run('rpush l -n 2 -a=sesame -inf')
-        self.assertEqual(re.findall("'(.*)' is sent as data", done.stderr), ['-n', '-a'])
-        self.assertEqual(self.ctl.run('rpush l -- -n').stderr, '')
-        done = self.ctl.run('shell', data='rpush l --dry-run --db 2 "-n" --- --x:y\n')
-        self.assertEqual(re.findall("'(.*)' is sent as data", done.stderr), ['--dry-run', '--db'])
-        self.assertEqual(self.ctl('llen l'), '11\n')
+    def test_misplaced_host_is_no_successful_write(self):
+        for line in '-p 1 set k v -h backup', 'set k v -h backup', 'put k v -h host', '-h set k v':
+            self.assertIn('--endpoints', self.ctl(line, code=2))
+
+    def test_warning_reaches_a_pipe_with_the_result(self):
+        for line, warning in (('scan o*', 'taken literally'), ('scan 0', 'not a cursor'),
+                              ('get other --db 1 --db 0', 'different values'),
+                              ('get other --raw -o json', 'no effect')):
+            self.assertIn(warning, self.ctl(line, stderr=subprocess.STDOUT))
+
+    def test_empty_value_selects_no_default(self):
+        for line in ('flushall --endpoints', 'flushall -e', 'flushall --db', 'scan --match',
+                     'local status --dir', 'backup unmade --copy-to', 'backup unmade --keep',
+                     'restore unmade --online --at', 'verify unmade --history',
+                     'export --from-backup', 'import redis://127.0.0.1:1 --source-cacert'):
+            self.assertIn(line.split()[-1], self.ctl(line, '', code=2), line)
+        self.assertIn('empty', self.ctl('flushall --endpoints=', code=2))
+        self.assertIn('empty', self.ctl('shell', data='exec -e "" FLUSHALL\n', code=2))
+        for blank in '', ' ', ',', ' , ':
+            for option in '-e', '-h', '-p', '-u':
+                self.ctl(option, blank, 'flushall', code=2)
+            self.assertIn('CONCORDKV_ENDPOINTS',
+                          self.ctl('flushall', env={'CONCORDKV_ENDPOINTS': blank}, code=2))
+        self.assertEqual(self.keys(), KEYS)
+
+    def test_empty_login_overrides_its_variable(self):
+        env = {**self.ctl.how['env'], 'CONCORDKV_CACERT': 'missing', 'CONCORDKV_PASSWORD': ''}
+        self.ctl('get other', env=env, code=2)
+        self.assertEqual(self.ctl('get other --cacert', '', env=env), 'v\n')
+
+    def test_option_after_a_command_is_rejected(self):
+        for option in '--dry-run', '-n 3', '-a=sesame', '-r 2', '-e', '--csv', '--raw', '--eval f':
+            for line, data in ((f'exec DEL other {option}', None), (f'DEL other {option}', None),
+                               ('shell', f'unlink other {option}\n'),
+                               ('shell', f'MULTI\nDEL other\nDEL a {option}\nEXEC\n')):
+                done = self.ctl.run(line, data=data, code=None)
+                self.assertIn(done.returncode, (2, 3), (line, option))
+                self.assertNotIn('sesame', done.stderr)
+        self.assertEqual(self.keys(), KEYS)
+
+    def test_option_is_data_after_two_dashes_or_in_quotes(self):
+        options = ['-n', '--dry-run', '--']
+        others = ['-1', '-2', '-inf', '-', '-@dangerous', '-z', '-s -t']
+        for line, words, sent in (('exec -- RPUSH l', options, options),
+                                  ('exec RPUSH l --', options, options),
+                                  ('RPUSH l --', options, options),
+                                  ('RPUSH l', others, others),
+                                  ('exec RPUSH l', ['--', *others], ['--', *others])):
+            self.assertEqual(self.ctl.run(line, *words).stderr, '')
+            self.assertEqual(self.ctl('lpop l 100').splitlines(), sent, line)
+        for words, sent in (('-- -n --db', '-n --db'), ('"--" "-n"', '-- -n'), ('-- a', '-- a')):
+            self.assertEqual(self.ctl.run('shell', data=f'rpush l {words}\n').stderr, '')
+            self.assertEqual(self.ctl('lpop l 100').split(), sent.split())
+
+    def test_script_ends_at_a_failed_select(self):
+        self.assertIn('later lines', self.ctl('shell', data='SELECT\nFLUSHDB\n', code=3))
+        self.assertEqual(self.keys(), KEYS)
 
     def test_password_that_looks_like_an_option_is_not_printed(self):
         self.ctl('acl setuser dashed on >--sesame +@all')

@@ -20,7 +20,8 @@ class Shell(unittest.TestCase):
         cls.dir = cls.enterClassContext(tempfile.TemporaryDirectory())
         os.environ['XDG_STATE_HOME'] = cls.dir
         cls.ctl = Ctl(CTL, stderr=subprocess.STDOUT)
-        cls.enterClassContext(cls.ctl.local_cluster(PROGRAM, '--segment-bytes', '1m', n=1))
+        cls.enterClassContext(cls.ctl.local_cluster(PROGRAM, '--segment-bytes', '1m',
+                                                    '--users-need-password', 'no', n=1))
 
     def setUp(self):
         self.ctl('exec FLUSHALL')
@@ -54,8 +55,8 @@ class Shell(unittest.TestCase):
 
     def test_exec_sends_other_words_with_dashes(self):
         self.ctl('exec -- MSET --db 3')
-        self.ctl('exec MSET --other -1 -x -e')
-        self.assertEqual(self.keys(), ['--db', '--other', '-x'])
+        self.ctl('exec MSET --other -1 -y --')
+        self.assertEqual(self.keys(), ['--db', '--other', '-y'])
 
     def test_exec_of_command_without_effect_is_rejected(self):
         for command in 'SELECT 3', 'multi', 'WATCH k':

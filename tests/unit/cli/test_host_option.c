@@ -78,11 +78,8 @@ static void test_host_option_before_one_call_asks_for_help(void **state)
 {
     (void)state;
     static const char *const calls[] = {
-        "cluster",          "cluster info",
-        "CONFIG RESETSTAT", "get k",
-        "get --raw",        "set k v",
-        "client kill id 1", "local",
-        "gateway end 1",    "local status --dir get"};
+        "cluster",   "cluster info", "CONFIG RESETSTAT",
+        "get --raw", "local",        "local status --dir get"};
     for (size_t i = 0; i < verb_table.n_rows; i++) {
         assert_int_equal(parse("-h HOST", verb_table.rows[i].name), ERR_EXISTS);
         assert_ptr_equal(in.verb, &verb_table.rows[i]);
@@ -94,6 +91,17 @@ static void test_host_option_before_one_call_asks_for_help(void **state)
     }
 }
 
+/* As from "-h $UNSET set k v". */
+static void test_host_option_before_arguments_is_rejected(void **state)
+{
+    (void)state;
+    static const char *const calls[] = {"get k", "set k v", "client kill id 1",
+                                        "gateway end 1"};
+    for (size_t i = 0; i < sizeof calls / sizeof *calls; i++) {
+        assert_int_equal(parse("-h HOST", calls[i]), ERR_INVALID);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -101,6 +109,7 @@ int main(void)
             test_host_option_name_of_any_verb_or_command_is_a_host),
         cmocka_unit_test(test_host_option_mistyped_command_is_rejected),
         cmocka_unit_test(test_host_option_before_one_call_asks_for_help),
+        cmocka_unit_test(test_host_option_before_arguments_is_rejected),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
