@@ -181,11 +181,12 @@ static const struct verb verbs[] = {
          "A table has the columns key,value. With the header key,field,value, "
          "each row\n"
          "sets one field of a hash and keeps its other fields.\n"
-         "A file is checked before anything is written. Of a file of Redis, "
-         "--db imports\n"
-         "only that database. A failover only delays the import, which fails "
-         "after\n"
-         "--timeout without any acknowledgement.\n"
+         "A file is checked before anything is written, and refused if a part "
+         "would be\n"
+         "lost. If it names databases, --db imports only that one. A failover "
+         "only delays\n"
+         "the import, which fails after --timeout without any "
+         "acknowledgement.\n"
          "With redis://HOST:PORT as FILE, --follow copies a running Redis into "
          "an empty\ncluster and passes its writes on, until --finish or "
          "--abort.",
@@ -207,13 +208,15 @@ static const struct verb verbs[] = {
     {.name = "export",
      .group = "keys",
      .usage = "[FILE]",
-     .summary = "write the keys of one or all databases to a file or stdout",
+     .summary = "write the keys of all databases to a file or stdout",
      .details =
-         "FILE is replaced only when the export is complete. A key that "
-         "exists during the\nwhole export is written once. All formats but tsv "
-         "keep expiry times. csv and\ntsv hold only strings. Only rdb is a "
-         "point-in-time snapshot: it has all\ndatabases, and needs the rights "
-         "of a backup and the memory of a node.",
+         "FILE is replaced only when the export is complete, and other users "
+         "cannot read\n"
+         "it. The export fails if it would leave anything out: csv and tsv "
+         "hold only the\n"
+         "strings of one database, and tsv no expiry times. Only rdb is a "
+         "point-in-time\n"
+         "snapshot; it needs the rights of a backup and the memory of a node.",
      .example = "export all.jsonl",
      .options = {CLIENT_OPTIONS, OPTION(FORMAT), OPTION(MATCH), OPTION(PARTIAL),
                  OPTION(ALL_DBS), OPTION(FROM_BACKUP), OPTION(AT),
@@ -511,21 +514,21 @@ static const struct verb verbs[] = {
      .group = "backup",
      .usage = "DIR",
      .summary = "restore a backup into a running cluster or a new node",
-     .details = "`concordctl restore DIR --online` fills a running, empty "
-                "cluster. With --match, it\n"
-                "brings missing keys back into a cluster that is in use, in "
-                "all databases unless\n"
-                "--db names one. With --data-dir, --cluster-name and "
-                "--initial-cluster "
-                "instead, it\n"
-                "makes the first node of a new cluster, which the old nodes "
-                "cannot join.\n"
-                "DIR can also be a remote of rclone, one chain of a backup, or "
-                "the data directory\n"
-                "of a stopped node. Nothing is changed there. A time without a "
-                "zone is local:\n"
-                "'2026-12-26 12:41', 12:41:30, '10m ago' and "
-                "2026-12-26T12:41:00Z all work.",
+     .details =
+         "`concordctl restore DIR --online` fills a running, empty "
+         "cluster. With --match, it\n"
+         "brings missing keys back into a cluster that is in use, in "
+         "all databases unless\n"
+         "--db names one. It fails if existing keys differ. With --data-dir,\n"
+         "--cluster-name and --initial-cluster instead, it makes the first "
+         "node of a new\n"
+         "cluster, which the old nodes cannot join.\n"
+         "DIR can also be a remote of rclone, one chain of a backup, or "
+         "the data directory\n"
+         "of a stopped node. Nothing is changed there. A time without a "
+         "zone is local:\n"
+         "'2026-12-26 12:41', 12:41:30, '10m ago' and "
+         "2026-12-26T12:41:00Z all work.",
      .example = "restore /var/backups/concordkv --online\n"
                 "  concordctl restore offsite:concordkv --online --at '10m "
                 "ago' --match 'user:*'\n"
@@ -535,7 +538,7 @@ static const struct verb verbs[] = {
      .options = {CLIENT_OPTIONS, OPTION(ONLINE), OPTION(MATCH), OPTION(REPLACE),
                  OPTION(DRY_RUN), OPTION(QUIET), OPTION(DATA_DIR),
                  OPTION(CLUSTER_NAME), OPTION(INITIAL_CLUSTER), OPTION(AT),
-                 OPTION(HISTORY)},
+                 OPTION(HISTORY), OPTION(PARTIAL)},
      .timeout_ms = 60000,
      .connects = is_online,
      .writes_to = restore_path,
@@ -570,13 +573,13 @@ static const struct verb verbs[] = {
          "anything is damaged\n"
          "or missing. --since checks only the moments from then on: "
          "'now' is the newest.\n"
-         "It warns if the backup begins later; with --strict, it fails.\n"
+         "It fails if the backup begins later, unless --partial is given.\n"
          "For a remote, --endpoints or --max-age, it also prints the "
          "age of the backup,\n"
          "and fails unless the backup is of the running cluster.",
      .example = "verify /var/backups/concordkv",
      .options = {OPTION(HISTORY), OPTION(ENDPOINTS), OPTION(MAX_AGE),
-                 OPTION(SINCE), OPTION(STRICT)},
+                 OPTION(SINCE), OPTION(STRICT), OPTION(PARTIAL)},
      .timeout_ms = 5000,
      .connects = drill_is_wanted,
      .run = verb_verify},

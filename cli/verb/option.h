@@ -37,7 +37,8 @@ enum output_format { OUTPUT_TABLE, OUTPUT_JSON };
     X(DIRECT, "direct", FLAG, direct, NULL, 0, 0,                              \
       "use the first reachable endpoint, even if it is not the leader")        \
     X(DB, "db", COUNT, db, "N", 0, 15,                                         \
-      "database to use; default: 0, but all for restore and for RDB files")    \
+      "database to use; default: 0, but all for export, restore and files "    \
+      "that name databases")                                                   \
     X(NO_ONCE, "no-once", FLAG, no_once, NULL, 0, 0,                           \
       "send writes without a token of ONCE; default: CONCORDKV_NO_ONCE")       \
     X(RAW, "raw", FLAG, raw, NULL, 0, 0,                                       \
@@ -75,16 +76,20 @@ enum output_format { OUTPUT_TABLE, OUTPUT_JSON };
     X(ENCODING, "encoding", TEXT, encoding, "NAME", 0, 0,                      \
       "convert the text from this encoding, such as windows-1252, to UTF-8")   \
     X(PARTIAL, "partial", FLAG, partial, NULL, 0, 0,                           \
-      "copy the other keys even if some cannot be imported or exported")       \
+      "succeed even if keys, expiry times, columns or functions are left "     \
+      "out, or if a backup begins after --since")                              \
     X(STRICT, "strict", FLAG, strict, NULL, 0, 0,                              \
       "import: refuse a file of Redis that has functions or data of modules; " \
-      "verify: fail if the backup begins after --since")                       \
+      "verify: fail if the backup begins after --since; both even with "       \
+      "--partial")                                                             \
     X(WHOLE_AOF, "whole-aof", FLAG, whole_aof, NULL, 0, 0,                     \
-      "refuse an AOF that ends inside a command or transaction")               \
+      "refuse an AOF that ends inside a command or transaction; default: "     \
+      "yes, unless --partial")                                                 \
     X(LAST_WINS, "last-wins", FLAG, last_wins, NULL, 0, 0,                     \
       "if a table repeats a key, import its last row instead of refusing")     \
     X(ALL_DBS, "all-dbs", FLAG, all_dbs, NULL, 0, 0,                           \
-      "export the databases 0 to 15; not as CSV or TSV")                       \
+      "name the database of each key, even if all are in one; not as CSV or "  \
+      "TSV")                                                                   \
     X(FROM_BACKUP, "from-backup", TEXT, from_backup, "SOURCE", 0, 0,           \
       "export this backup or its remote copy instead of the cluster")          \
     X(FIELD_EXPIRY, "field-expiry", CHOICE, field_expiry, "redis|valkey|drop", \
