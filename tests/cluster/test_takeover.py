@@ -432,6 +432,7 @@ class Takeover(unittest.TestCase):
         (self.dir / 'concordkv').rename(self.dir / 'concordkv.moved')
         (self.dir / 'concordkv.cluster').write_text(
             f'CONCORDKV_ENDPOINTS={cluster.nodes[0].address}\n')
+        self.env['CONCORDKV_JOIN'] = cluster.nodes[0].peer
         self.assertEqual(self.jobs(*AOF), ['a'])
         self.assertRaisesRegex(Refusal, 'writes no RDB file', self.node.call, 'SAVE')
         self.assertFalse((self.dir / 'dump.rdb').exists())
@@ -449,7 +450,7 @@ class Takeover(unittest.TestCase):
         self.env['CONCORDKV_ENDPOINTS'] = cluster.nodes[0].address
         self.refused('a gateway would hide', *AOF)
         self.refused('a gateway would hide')
-        del self.env['CONCORDKV_ENDPOINTS']
+        del self.env['CONCORDKV_ENDPOINTS'], self.env['CONCORDKV_JOIN']
         self.assertEqual(self.jobs(*AOF), ['a', 'b', 'c'])
 
     def test_first_start_is_never_empty_next_to_data(self):

@@ -398,7 +398,7 @@ class ReleaseWithVolumes(ReleaseWithCompression):
     def test_grown_volume_becomes_the_gateway_of_its_cluster(self):
         cluster, expected = self.open_volumes()
         volumes.start_grown(cluster, *volumes.make_certificate(cluster.dir))
-        with volumes.served(cluster, 'grown') as (server, client):
+        with volumes.served(cluster, 'grown', env=volumes.joining(cluster)) as (server, client):
             self.assertIn('gateway_started', server.logged())
             self.assert_reads(client, expected['grown'])
             self.assertEqual(client('AUTH', 'shop', 'pw'), 'OK')
