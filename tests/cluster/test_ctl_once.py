@@ -84,7 +84,8 @@ class Once(unittest.TestCase):
                          r'vv"\n2\) \(integer\) 1\n')
 
     def test_watch_escapes_bytes_and_ends_with_a_revision(self):
-        watch = f'watch w: --values --limit 1 --after {self.revision()} {PATIENT}'
+        after = self.revision()
+        watch = f'watch w: --values --limit 1 --after {after} {PATIENT}'
         ctl(f'shell {PATIENT}', data='MSET "w:\\x1b\\t" "\\xff" other 1 w:b 2\nDEL w:b\n')
         first, second = sorted(line.split('\t') for line in ctl(watch).splitlines())
         self.assertEqual((first[1:], second),
@@ -92,7 +93,7 @@ class Once(unittest.TestCase):
         self.assertIn({'revision': int(first[0]), 'event': 'set', 'key': 'w:\x1b\t',
                        'value_base64': '/w=='},
                       [json.loads(line) for line in ctl(f'{watch} -o json').splitlines()])
-        self.assertRegex(ctl(f'{watch} --after {first[0]}'), r'^\d+\tdel\tw:b\n$')
+        self.assertRegex(ctl(watch.replace(str(after), first[0])), r'^\d+\tdel\tw:b\n$')
 
     def test_watch_finds_the_node_with_the_history(self):
         after = self.revision()
