@@ -67,11 +67,12 @@ static bool is_replaced(const struct clusters *x, const struct node *node)
     return node->is_endpoint && find_replaced(x, node->cluster) < x->n_replaced;
 }
 
+/* A cluster that is not restored has its origin in its id. */
 static bool is_successor(const struct clusters *x, const struct node *node)
 {
     return node->is_endpoint && node->cluster_name == x->name &&
            node->origin != 0 &&
-           (node->origin == x->origin || node->origin == x->own) &&
+           (node->origin == x->origin || node->origin == x->own >> 32) &&
            node->restored_ms + RESTORE_EARLY_MS >= (int64_t)x->served_ms;
 }
 
@@ -118,22 +119,25 @@ const char *clusters_refusal(const struct gateway *g, const struct node *node)
         clusters_rank(g, node) != CLUSTER_IGNORED || is_successor(x, node)) {
         return NULL;
     }
-    return x->own != 0 ? "other_cluster: an endpoint leads to a cluster that "
-                         "was not just restored from the gateway's own; to use "
-                         "it, restart the gateway"
-           : is_starting(g) ? NULL
-                            : "several_clusters: no cluster has most of the "
-                              "endpoints; correct --endpoints";
+    if (x->own != 0) {
+        return "other_cluster: an endpoint leads to another cluster; to use "
+               "it, restart the gateway";
+    }
+    return is_starting(g) ? NULL
+                          : "several_clusters: no cluster has most of the "
+                            "endpoints; correct --endpoints";
 }
 
 void clusters_note_status(struct gateway *g, struct node *node)
 {
     const char *refusal = clusters_refusal(g, node);
 
-    if (node->cluster == g->clusters.own && (node->flags & LINK_READY) != 0) {
-        clusters_adopt(g, node);
+    if ((node->flags & LINK_READY) == 0) {
+        return; /* while it loads, it does not know its origin */
     }
-    if (refusal != NULL && node->clusters.logged != node->cluster) {
+    if (node->cluster == g->clusters.own) {
+        clusters_adopt(g, node);
+    } else if (refusal != NULL && node->clusters.logged != node->cluster) {
         node->clusters.logged = node->cluster;
         node_io_event(&g->io.base, EVENT_WARN,
                       "cluster_ignored address=%s error=\"%s\"", node->address,

@@ -28,7 +28,7 @@ struct node {
     bool is_detailed; /* it has sent LINK_OPTIONS: release 0.6 or later */
     bool is_stalled;  /* it reports that its leader commits nothing */
     uint64_t idle_timeout_ms;
-    uint64_t origin;     /* of its cluster; 0: none */
+    uint64_t origin;     /* of its cluster; 0: it is not restored */
     int64_t restored_ms; /* when that was restored, by gateway_real_ms */
     uint64_t heard_ms, status_ms; /* of its last bytes; of its last status */
     bool is_asked;                /* a ping is unanswered, since asked_ms */

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "node/client/client.h"
+#include "node/store/source.h"
 #include "node/wire/cluster.h"
 #include "util/number.h"
 
@@ -14,6 +15,8 @@ enum { LEADER_SILENCE_MS = 120 };
 enum { SETTLE_MS = 500 };
 /* This many gateways that move at once can delay the heartbeats of a leader. */
 enum { MANY_LINKS = 100 };
+/* The clock of the machine that ran a restore may be this far ahead. */
+enum { SKEW_MS = 15 * 60 * 1000 };
 
 void link_put(struct link *l, struct link_head head, struct bytes body)
 {
@@ -168,13 +171,28 @@ bool links_await_subscribers(const struct core *s)
     return false;
 }
 
-/* The last origin that could be read from the store. */
+/* While the store cannot be read, the last result stays. */
 static struct origin_record origin_of(struct core *s)
 {
-    if (s->replica != NULL && machine_is_committed(s->machine)) {
-        s->links->origin = origin_record_get(machine_store(s->machine));
+    const uint8_t *id = s->links->cluster_id;
+    struct origin_record *found = &s->links->origin;
+
+    if (s->replica == NULL || !machine_is_committed(s->machine)) {
+        return *found;
     }
-    return s->links->origin;
+    struct store *store = machine_store(s->machine);
+    uint64_t id_ms = origin_record_from_id(id).restored_ms;
+
+    *found = origin_record_get(store, id);
+    /* Up to release 1.1, these bytes of the id were random. */
+    if (cluster_id_is_restored(id) &&
+        id_ms < s->io.clock_ms(s->io.ctx) + SKEW_MS) {
+        found->restored_ms = number_max(found->restored_ms, id_ms);
+    }
+    if (store_source(store) == STORE_SOURCE_RESTORING) {
+        found->restored_ms = 0;
+    }
+    return *found;
 }
 
 static void put_options(struct link *l, const struct link_head *h)
@@ -183,7 +201,7 @@ static void put_options(struct link *l, const struct link_head *h)
     uint64_t idle_ms = s->options.idle_timeout_ms;
     bool is_stalled = s->replica != NULL && replica_is_stalled(s->replica);
     struct origin_record origin = origin_of(s);
-    uint8_t body[sizeof(uint64_t) + sizeof(uint32_t)];
+    uint8_t body[2 * sizeof(uint32_t)];
     struct byte_writer w = byte_writer(body, sizeof body);
 
     /* A gateway reports LINK_DETAILED from release 0.6 on. */
@@ -197,13 +215,14 @@ static void put_options(struct link *l, const struct link_head *h)
         l->idle_timeout_ms = idle_ms;
         l->is_stalled = is_stalled;
         l->restored_ms = origin.restored_ms;
-        byte_put_u64(&w, origin.cluster);
+        byte_put_u32(&w, origin.origin);
         byte_put_u32(&w, (uint32_t)(age_ms / 1000));
-        link_put(l,
-                 (struct link_head){.kind = LINK_OPTIONS,
-                                    .flags = is_stalled ? LINK_STALLED : 0,
-                                    .number = idle_ms},
-                 (struct bytes){body, origin.cluster != 0 ? sizeof body : 0});
+        link_put(
+            l,
+            (struct link_head){.kind = LINK_OPTIONS,
+                               .flags = is_stalled ? LINK_STALLED : 0,
+                               .number = idle_ms},
+            (struct bytes){body, origin.restored_ms != 0 ? sizeof body : 0});
     }
 }
 
@@ -492,6 +511,7 @@ void links_set_cluster(struct core *s, const uint8_t *cluster_id)
     struct byte_reader r = byte_reader(cluster_id, sizeof s->links->cluster);
     uint64_t cluster = byte_get_u64(&r);
 
+    memcpy(s->links->cluster_id, cluster_id, sizeof s->links->cluster_id);
     if (cluster != s->links->cluster) {
         s->links->cluster = cluster;
         LIST_FOR_EACH (struct link, l, &s->links->all, link) {

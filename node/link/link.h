@@ -71,6 +71,7 @@ struct links {
     struct delay delay;
     struct list all;
     uint64_t cluster; /* 0: unknown */
+    uint8_t cluster_id[RAFTLOG_CLUSTER_ID_SIZE];
     struct origin_record origin;
     uint64_t kept_bytes, count_ms;  /* stored replies; when to count again */
     uint64_t n_sessions;            /* at that count */
@@ -114,6 +115,6 @@ void links_applied(struct core *s, const struct proposal *p);
 void links_store_replaced(struct core *s);
 /* Send a status to each gateway if the term or the flags have changed. */
 void links_announce(struct core *s);
-/* cluster_id: borrowed, at least 8 bytes. */
+/* cluster_id: borrowed. */
 void links_set_cluster(struct core *s, const uint8_t *cluster_id);
 #endif

@@ -133,8 +133,8 @@ enum link_down_kind {
     LINK_PIECE_TAKEN, /* extended: confirms number bytes of LINK_PIECE_UP */
     /* Detailed: precedes the first status, and answers a ping after a change.
      * Number: the node's --client-idle-timeout-ms. Flags: LINK_STALLED.
-     * Bytes, if the cluster has an origin (node/command/origin.h): u64 origin |
-     * u32 seconds since the restore. */
+     * Bytes, after a complete restore: u32 origin (node/command/origin.h) |
+     * u32 seconds since then. */
     LINK_OPTIONS,
     /* Detailed: a key outside KEYS that a script of the client has read. */
     LINK_TRACKED,

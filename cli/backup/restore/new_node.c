@@ -279,9 +279,26 @@ int new_node_make_ids(struct new_node *node, struct err_info *info)
     return 0;
 }
 
-int new_node_write(const char *dir, const struct new_node *node,
+/* Let gateways recognize the successor of the cluster of s. Errors: ERR_NOMEM.
+ */
+static int record_origin(struct new_node *node, struct state *s)
+{
+    struct origin_record record = origin_record_get(s->store, s->cluster_id);
+    if (cluster_id_is_restored(node->cluster_id)) {
+        record.restored_ms = node->restored_ms;
+        origin_record_to_id(record, node->cluster_id);
+        return 0;
+    }
+    /* A snapshot of the first format cannot hold a token. */
+    return store_has_collections(s->store)
+               ? origin_record_set(s->store, s->cluster_id, node->restored_ms)
+               : 0;
+}
+
+int new_node_write(const char *dir, const struct new_node *given,
                    struct state *s, struct err_info *info)
 {
+    struct new_node copy = *given, *node = &copy;
     char snapshots[FILE_PATH_MAX], log[FILE_PATH_MAX];
     int rv = file_make_dir_durable(dir);
     rv = rv == 0 && !node->has_other_files ? new_node_check_empty(dir) : rv;
@@ -298,10 +315,7 @@ int new_node_write(const char *dir, const struct new_node *node,
         store_begin_revisions(s->store, node->restored_ms) != 0) {
         return err_set(info, ERR_NOMEM, "no memory for the state");
     }
-    /* A snapshot of the first format cannot hold the origin. */
-    if (end_move(s->store) != 0 ||
-        (store_has_collections(s->store) &&
-         origin_record_set(s->store, s->cluster_id, node->restored_ms) != 0)) {
+    if (end_move(s->store) != 0 || record_origin(node, s) != 0) {
         return err_set(info, ERR_NOMEM, "no memory for the state");
     }
     rv = write_snapshots(snapshots, node, s, info);

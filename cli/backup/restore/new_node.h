@@ -22,9 +22,10 @@ int new_node_make_ids(struct new_node *node, struct err_info *info);
 /* Errors: ERR_EXISTS dir holds more than lost+found; those of file_list. */
 int new_node_check_empty(const char *dir);
 /* dir is created; if it exists, it must be empty. Each file is synced, and the
- * identity is written last: without it the directory does not start. Errors:
+ * identity is written last: without it the directory does not start. The
+ * written id or s gets the origin (node/command/origin.h). Errors:
  * ERR_EXISTS dir is not empty; ERR_NOSPACE; ERR_IO; ERR_NOMEM. */
-int new_node_write(const char *dir, const struct new_node *node,
+int new_node_write(const char *dir, const struct new_node *given,
                    struct state *s, struct err_info *info);
 
 /* Two steps of new_node_write, which the library's directory needs too: write a
