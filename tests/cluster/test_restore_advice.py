@@ -149,7 +149,7 @@ class Advice(Case):
         match = self.advice(r"no users, with (--match '\*')", self.restore(code=3))
         said = self.restore(*match)
         self.assertIn(self.advice(self.AT, said)[1], self.restore('--match', 'user:*', code=1))
-        said = self.restore(*match, *self.advice(self.AT, said))
+        said = self.restore(*match, *self.advice(self.AT, said), code=3)  # heartbeat differs
         self.assertNotIn('give --at', self.restore(*match, *self.advice(self.AT, said)))
         self.check_users()
         self.assertEqual(self.node.call('GET', 'heartbeat'), '2')
@@ -170,7 +170,7 @@ class Advice(Case):
         for pattern, code in ('user:1', 1), ('user:*', 0):
             self.assertIn('give --at a time before', self.restore('--match', pattern, code=code))
         line = 'restore --online --match user:*', self.dir, '--at', before
-        self.c.ctl(*line, *self.advice(r'(\S+) replaces them', self.c.ctl(*line)))
+        self.c.ctl(*line, *self.advice(r'(\S+) overwrites them', self.c.ctl(*line, code=3)))
         self.check_users()
 
     def test_empty_newest_history_is_passed_over(self):

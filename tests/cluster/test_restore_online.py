@@ -295,23 +295,82 @@ class Online(unittest.TestCase):
             'restore --online --match * unread', at=[f'redis://{node.address}/1'], code=2))
         self.assertEqual(node.call('DBSIZE'), 3)
         words = 'restore --online -o json --match * --db 0', self.backup
-        done = self.cluster.ctl.run(*words)
+        done = self.cluster.ctl.run(*words, code=3)
         result = json.loads(done.stdout)
         self.assertEqual((result['keys'], result['existing']), (len(self.keys) - 3, 3))
-        self.assertCountEqual(re.findall(r"it exists: '(.*)' in database 0\n", done.stderr), mine)
+        self.assertCountEqual(re.findall(r"it differs: '(.*)' in database 0\n", done.stderr), mine)
         self.assertEqual(node.call('MGET', *mine), ['mine'] * 3)
         self.assertEqual(self.counts('--match', '*', '--replace', at=[gateway]),
                          (len(self.keys) + N_PLAIN, len(self.keys)))
-        said = self.cluster.ctl.run('restore --online --match * --dry-run', self.backup).stderr
-        self.assertEqual((said.count('it exists'), said.count(', and more')), (20, 1))
         self.check_keys(node)
+        connect(node.port, 5)('MSET', *(x for i in range(30) for x in (f'k{i}', 'mine')))
+        said = self.restore('--match', '*', '--dry-run', code=3)
+        self.assertEqual((said.count('it differs'), said.count(', and more')), (20, 1))
+
+    def undo(self, *words, **how):
+        done = self.cluster.ctl.run('restore --online -o json --match *', self.backup,
+                                    *words, **how)
+        self.assertTrue(done.stdout, done.stderr)
+        result = json.loads(done.stdout)
+        names = re.findall(r"it differs: '(.*)' in database 0\n", done.stderr)
+        self.assertEqual(result['different'], len(names))
+        return result['keys'], sorted(names)
+
+    def test_repeated_match_succeeds(self):
+        node = self.start()
+        node.call(*'ACL SETUSER undo on >secret ~* +@read +@write +@transaction +@connection '
+                   '+info -flushall -flushdb'.split())
+        self.assertEqual(self.undo(), (len(self.keys) + N_PLAIN, []))
+        for server in node, Gateway(self.cluster):
+            self.assertEqual(self.undo('--user', 'undo', at=[server],
+                                       env={'CONCORDKV_PASSWORD': 'secret'}), (0, []))
+
+    def test_match_fails_for_each_kind_of_difference(self):
+        node = self.start(1, '--request-bytes-max', '32m')
+        stream = 'XADD @ 1-1 f v; XADD @ 2-1 f v; XGROUP CREATE @ g 0; ' \
+                 'XREADGROUP GROUP g one COUNT 1 STREAMS @ >; XGROUP CREATECONSUMER @ g two'
+        many = ' '.join(map(str, range(3000)))
+        changes = {  # all but the first three keep the size
+            'longer': ('RPUSH @ a', 'RPUSH @ b'),
+            'type': ('SADD @ a', 'DEL @; RPUSH @ a'),
+            'expiry': ('SET @ a', 'EXPIRE @ 9999'),
+            'string': ('SETRANGE @ 600000 a', 'SETRANGE @ 600000 b'),
+            'list': (f'RPUSH @ {many}', 'LSET @ -1 x'),
+            'set': ('SADD @ a b', 'SREM @ a; SADD @ c'),
+            'score': ('ZADD @ 1 a', 'ZADD @ 1.0000000000001 a'),
+            'field': ('HSET @ f a', 'HSET @ f b'),
+            'field-expiry': ('HSET @ f a', 'HEXPIRE @ 9999 FIELDS 1 f'),
+            'entry': ('XADD @ 1-1 f a', 'DEL @; XADD @ 1-1 f b'),
+            'group': (stream, 'XGROUP SETID @ g $'),
+            'owner': (stream, 'XCLAIM @ g two 0 1-1 JUSTID'),
+            'huge': ('RPUSH @ a b c', 'LSET @ 0 x')}
+        equal = {'order': ('HSET @ a 1 b 2', 'HDEL @ a; HSET @ a 1'),
+                 'encoding': ('SADD @ a b', f'SADD @ {many}; SREM @ {many}'),
+                 'idle': (stream, 'XCLAIM @ g one 0 1-1 IDLE 99999 JUSTID'),
+                 'missing': ('SET @ a', 'DEL @')}
+        self.backup = self.cluster.dir / 'undo'
+        for step in 0, 1:
+            for key, steps in (changes | equal).items():
+                for line in steps[step].split(';'):
+                    node.call(*line.replace('@', key).split())
+            if step == 0:
+                self.cluster.ctl('backup', self.backup)
+        for i in range(3):  # together, they exceed the limit of a reply
+            node.call('LSET', 'huge', i, bytes(12 << 20))
+        names = sorted(changes)
+        self.assertEqual(self.undo('--dry-run', code=3), (1, names))
+        self.assertEqual(self.undo(code=3), (1, names))
+        self.assertEqual(self.undo('--partial'), (0, names))
+        self.assertEqual(node.call('LRANGE', 'longer', 0, -1), ['a', 'b'])
+        self.assertEqual(self.undo('--replace'), (len(changes) + len(equal), []))
+        self.assertEqual(self.undo(), (0, []))
 
     def test_match_keeps_a_key_that_appears_during_its_upload(self):
         node = self.start()
         tap, tool = self.hold(node, BIG[4000][:20], '--match', 'list:big')
         self.assertEqual(node.call('RPUSH', 'list:big', 'mine'), 1)
         tap.go.set()
-        self.assertIn('restored 0 keys', self.cluster.ctl.finish(tool).stdout)
+        self.assertIn('restored 0 keys', self.cluster.ctl.finish(tool, 3).stdout)
         self.assertEqual(contents(connect(node.port)), {b'list:big': ([b'mine'], -1)})
 
     def test_match_does_not_mix_two_moments_that_are_restored_at_once(self):
@@ -323,9 +382,9 @@ class Online(unittest.TestCase):
             self.cluster.ctl('backup', self.backup)
             node.call('DEL', 'list')
             runs.append(self.hold(node, elements[4000].encode(), '--match', 'list'))
-        for tap, tool in runs:
+        for (tap, tool), code in zip(runs, (0, 3)):
             tap.go.set()
-            self.cluster.ctl.finish(tool)
+            self.cluster.ctl.finish(tool, code)
             self.assertTrue(node.call('LRANGE', 'list', 0, -1) == lists['a'])
         self.assertEqual(node.call('DBSIZE'), 1)
 

@@ -16,14 +16,13 @@ static void report(const struct online *o)
 {
     const struct options *options = &o->move.in->options;
     uint64_t n_keys = o->n_missing + (options->replace ? o->n_existing : 0);
-    uint64_t n_named =
-        options->replace ? 0 : number_min(o->n_existing, ONLINE_NAMED_MAX);
+    uint64_t n_named = number_min(o->n_different, ONLINE_NAMED_MAX);
     char time[UTC_TEXT_MAX];
 
     for (uint64_t i = 0; i < n_named; i++) {
-        verb_fail(0, "not restored, because it exists: %s%s", o->existing[i],
-                  i + 1 == n_named && n_named < o->n_existing ? ", and more"
-                                                              : "");
+        verb_fail(0, "not restored, because it differs: %s%s", o->different[i],
+                  i + 1 == n_named && n_named < o->n_different ? ", and more"
+                                                               : "");
     }
     if (verb_wants_json(o->move.in)) {
         struct json_writer w = json_writer(stdout);
@@ -33,6 +32,7 @@ static void report(const struct online *o)
         json_uint(&w, "clock_ms", o->state.clock_ms);
         json_uint(&w, "keys", n_keys);
         json_uint(&w, "existing", o->n_existing);
+        json_uint(&w, "different", o->n_different);
         json_uint(&w, "expired", o->n_expired);
         json_bool(&w, "dry_run", options->dry_run);
         json_close(&w, '}');
@@ -42,12 +42,10 @@ static void report(const struct online *o)
            ", last write %s\n",
            options->dry_run ? "would restore" : "restored", n_keys,
            o->state.index, utc_format(time, o->state.clock_ms));
-    if (o->n_existing > 0) {
-        printf(
-            "%" PRIu64 " %s\n", o->n_existing,
-            options->replace
-                ? "of them replace existing keys"
-                : "more exist and stay as they are; --replace replaces them");
+    if (o->n_existing > o->n_different) {
+        printf("%" PRIu64 " %s\n", o->n_existing - o->n_different,
+               options->replace ? "of them replace existing keys"
+                                : "more exist and are equal");
     }
     if (o->n_expired > 0) {
         printf("%" PRIu64 " more have expired since\n", o->n_expired);
@@ -90,6 +88,13 @@ int online_restore(const struct invocation *in)
             o.n_missing == 0 && o.n_existing > 0) {
             verb_fail(0, "this state has no key that the cluster lacks; %s",
                       online_advise_at(&o));
+        }
+        if (code == EXIT_CODE_OK && o.n_different > 0) {
+            code = verb_fail(
+                in->options.partial ? EXIT_CODE_OK : EXIT_CODE_REFUSED,
+                "keys that differ from the backup stay as they are: %" PRIu64
+                "; --replace overwrites them, and --partial accepts them",
+                o.n_different);
         }
     }
     client_close(&t->client);

@@ -12,7 +12,7 @@
 #include "cli/data/command_spool.h"
 #include "cli/move/move.h"
 
-enum { ONLINE_NAMED_MAX = 20, ONLINE_NAME_SIZE = 120 };
+enum { ONLINE_NAMED_MAX = 20, ONLINE_NAME_SIZE = 120, ONLINE_GROUP_MAX = 512 };
 
 struct online {
     /* The connection and the IMPORT calls, shared with the migration from
@@ -23,7 +23,8 @@ struct online {
     struct command_spool spool;
     unsigned db; /* of the present key */
     uint64_t n_missing, n_existing, n_expired;
-    char existing[ONLINE_NAMED_MAX][ONLINE_NAME_SIZE]; /* the first ones */
+    uint64_t n_different; /* of the existing keys, without --replace */
+    char different[ONLINE_NAMED_MAX][ONLINE_NAME_SIZE]; /* the first ones */
     char advice[ERR_MESSAGE_MAX / 2];
 };
 
@@ -41,6 +42,10 @@ const char *online_advise_at(struct online *o);
 int online_all_check(struct online *o);
 int online_all(struct online *o);
 int online_match(struct online *o);
+/* Compare up to ONLINE_GROUP_MAX keys with those of the cluster, in the
+ * selected database, and add the differing ones to o->different. */
+int online_compare(struct online *o, const struct store_item *const *items,
+                   size_t n_items);
 
 /* Append a command that creates the key with its expiry. False, with nothing
  * appended: the key is a large collection, and needs online_spool_collection.

@@ -13,27 +13,12 @@
 #include "cli/verb/moment.h"
 #include "node/resp/resp.h"
 
-enum { GROUP_KEYS_MAX = 512 };
-
 /* The keys of the next transaction. Each has the same number of commands. */
 struct group {
     struct buffer text;
     size_t n_keys, n_commands;
-    struct bytes keys[GROUP_KEYS_MAX];
+    const struct store_item *items[ONLINE_GROUP_MAX];
 };
-
-static void count_key(struct online *o, struct bytes key, bool exists)
-{
-    char name[80];
-
-    if (exists && o->n_existing < ONLINE_NAMED_MAX) {
-        (void)snprintf(
-            o->existing[o->n_existing], ONLINE_NAME_SIZE, "'%s' in database %u",
-            err_escape(name, sizeof name, key.data, key.size), o->db);
-    }
-    o->n_existing += exists;
-    o->n_missing += !exists;
-}
 
 /* Run a transaction. The caller frees *reply, also after a failure. */
 static int transact(struct online *o, struct bytes commands, size_t n,
@@ -58,6 +43,14 @@ static int transact(struct online *o, struct bytes commands, size_t n,
     return code;
 }
 
+static int count_existing(struct online *o,
+                          const struct store_item *const *items, size_t n)
+{
+    o->n_existing += n;
+    return o->move.in->options.replace ? EXIT_CODE_OK
+                                       : online_compare(o, items, n);
+}
+
 static int flush(struct online *o, struct group *g)
 {
     redisReply *reply = NULL;
@@ -68,15 +61,21 @@ static int flush(struct online *o, struct group *g)
     int code = g->text.failed
                    ? move_fail(&o->move, EXIT_CODE_REFUSED, "out of memory")
                    : transact(o, buffer_bytes(&g->text), g->n_commands, &reply);
+    size_t n_existing = 0;
     for (size_t i = 0, k = 0;
          code == EXIT_CODE_OK && i < reply->elements && k < g->n_keys;
-         i += g->n_commands / g->n_keys) {
-        count_key(o, g->keys[k++], reply->element[i]->integer != 0);
+         i += g->n_commands / g->n_keys, k++) {
+        if (reply->element[i]->integer != 0) {
+            g->items[n_existing++] = g->items[k];
+        } else {
+            o->n_missing++;
+        }
     }
     freeReplyObject(reply);
     buffer_truncate(&g->text, 0);
     g->n_keys = g->n_commands = 0;
-    return code;
+    return code == EXIT_CODE_OK ? count_existing(o, g->items, n_existing)
+                                : code;
 }
 
 /* Send the commands in o->spool, which build a collection under the expiring
@@ -121,7 +120,7 @@ static int send_large(struct online *o, struct group *g,
         online_put(&g->text, 3, replaces ? "RENAME" : "RENAMENX", staged);
         resp_bulk(&g->text, key.data, key.size);
         online_put(&g->text, 2, "DEL", staged);
-        g->keys[g->n_keys++] = key;
+        g->items[g->n_keys++] = item;
         g->n_commands = 4;
         code = flush(o, g);
     }
@@ -140,8 +139,8 @@ static int add_key(struct online *o, struct group *g,
     if (options->dry_run || online_put_key(o, item, &g->text) ||
         g->text.failed) {
         g->n_commands += options->dry_run ? 1 : 2;
-        g->keys[g->n_keys] = store_item_key(item);
-        return ++g->n_keys == GROUP_KEYS_MAX ||
+        g->items[g->n_keys] = item;
+        return ++g->n_keys == ONLINE_GROUP_MAX ||
                        buffer_size(&g->text) > COMMAND_SPOOL_PIECE_BYTES
                    ? flush(o, g)
                    : EXIT_CODE_OK;
@@ -153,11 +152,10 @@ static int add_key(struct online *o, struct group *g,
                  reply->elements == 1 && reply->element[0]->integer != 0;
     freeReplyObject(reply);
     buffer_truncate(&g->text, start);
-    if (stays) {
-        count_key(o, store_item_key(item), true);
-    }
     code = code == EXIT_CODE_OK ? flush(o, g) : code;
-    return code == EXIT_CODE_OK && !stays ? send_large(o, g, item) : code;
+    return code != EXIT_CODE_OK ? code
+           : stays              ? count_existing(o, &item, 1)
+                                : send_large(o, g, item);
 }
 
 static int send_database(struct online *o)
