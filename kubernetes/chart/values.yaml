@@ -60,7 +60,7 @@ gateway:
 
 backup:
   enabled: false
-  anyCluster: false  # use /backups/concordkv, and not /backups/CLUSTER-ID
+  anyCluster: true  # use /backups/concordkv; false: /backups/CLUSTER-ID for each cluster
   keep: 7d
   remote: ""  # such as offsite:concordkv
   trimCopy: false  # apply keep to the remote too

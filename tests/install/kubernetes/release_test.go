@@ -185,7 +185,7 @@ func TestChartRestores(t *testing.T) {
 	c.settle()
 	c.ctl("get key"+service, "first")
 
-	fromVolume := "restore.from=/backups/" + c.ctl("exec INFO", `cluster_id:(\w+)`)
+	const fromVolume = "restore.from=/backups/concordkv"
 	disaster("second", func() {})
 	manual, err := os.ReadFile("../../../docs/KUBERNETES.md")
 	must(t, err)
