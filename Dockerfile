@@ -43,6 +43,7 @@ COPY LICENSE /usr/share/doc/concordkv/LICENSE
 FROM programs AS node
 LABEL concordkv.image=node org.opencontainers.image.version=1.2.0-dev
 ENV CONCORDKV_DATA_DIR=/var/lib/concordkv \
+    CONCORDCTL_EPHEMERAL=yes \
     CONCORDKV_LISTEN_CLIENT=0.0.0.0:6379 \
     CONCORDKV_LISTEN_PEER=0.0.0.0:7379 \
     CONCORDKV_GATEWAY_LISTEN=0.0.0.0:6379

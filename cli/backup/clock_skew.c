@@ -7,7 +7,6 @@
 #include "cli/verb/moment.h"
 #include "cli/verb/verb.h"
 #include "util/file.h"
-#include "util/number.h"
 
 int clock_skew_read(struct clock_skew *d, struct source *s,
                     struct err_info *info)
@@ -18,11 +17,10 @@ int clock_skew_read(struct clock_skew *d, struct source *s,
         return rv;
     }
     /* The node has read its clock at some moment of the call. */
-    *d = (struct clock_skew){before_ms, ms,
-                             rv == ERR_BUSY ||
-                                 ms + CLOCK_SKEW_TOLERANCE_MS < before_ms ||
-                                 ms > moment_now_ms() + CLOCK_SKEW_TOLERANCE_MS,
-                             rv == ERR_NOTFOUND};
+    *d = (struct clock_skew){
+        before_ms, ms,
+        rv == ERR_BUSY || ms + CLOCK_SKEW_TOLERANCE_MS < before_ms ||
+            ms > moment_now_ms() + CLOCK_SKEW_TOLERANCE_MS};
     return 0;
 }
 
@@ -31,15 +29,10 @@ uint64_t clock_skew_now_ms(const struct clock_skew *d)
     return d->differs ? d->cluster_ms : d->own_ms;
 }
 
-uint64_t clock_skew_expiry_ms(const struct clock_skew *d)
-{
-    return d->differs ? 0 : number_min(d->own_ms, d->cluster_ms);
-}
-
 void clock_skew_set_mtime(const struct clock_skew *d, const char *dir,
                           const char *name)
 {
-    uint64_t ms = number_max(d->own_ms, d->cluster_ms);
+    uint64_t ms = clock_skew_now_ms(d);
     struct timespec time = {(time_t)(ms / 1000), (long)(ms % 1000) * 1000000};
     char path[FILE_PATH_MAX];
     if (file_path(path, dir, name) == 0) {
@@ -47,24 +40,16 @@ void clock_skew_set_mtime(const struct clock_skew *d, const char *dir,
     }
 }
 
-void clock_skew_warn(const struct clock_skew *d, const char *effect)
+void clock_skew_warn(const struct clock_skew *d)
 {
     char own[MOMENT_TEXT_MAX], cluster[MOMENT_TEXT_MAX];
-    static bool has_warned;
-    if (d->is_unchecked && !has_warned) {
-        has_warned = true;
-        verb_fail(0, "warning: cannot check this machine's clock, because the "
-                     "node refuses TIME; give the user the right +time, or "
-                     "upgrade the nodes");
-    }
     if (d->differs) {
-        verb_fail(0,
-                  "warning: the clocks differ: this machine has %s, and the "
-                  "cluster %s; %s",
-                  moment_format(own, d->own_ms),
-                  d->own_ms == d->cluster_ms
-                      ? "a disputed time"
-                      : moment_format(cluster, d->cluster_ms),
-                  effect);
+        verb_fail(
+            0,
+            "warning: the clocks differ: this machine has %s, and the "
+            "cluster %s; times count by the cluster's clock, if it has one",
+            moment_format(own, d->own_ms),
+            d->own_ms == d->cluster_ms ? "a disputed time"
+                                       : moment_format(cluster, d->cluster_ms));
     }
 }

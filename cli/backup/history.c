@@ -254,7 +254,7 @@ static int take_number(void *ctx, const char *name)
 {
     struct highest *h = ctx;
     size_t size = strlen(h->mark);
-    if (strncmp(name, h->mark, size) == 0 && history_is_mark(name)) {
+    if (strncmp(name, h->mark, size) == 0) {
         h->number = number_max(h->number, strtoull(name + size, NULL, 10));
     }
     return 0;

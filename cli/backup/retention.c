@@ -2,12 +2,14 @@
 #include "cli/backup/retention.h"
 
 #include <string.h>
+#include <sys/stat.h>
 #include <time.h>
 
 #include "cli/backup/archive.h"
-#include "cli/backup/clock_skew.h"
+#include "cli/backup/history.h"
 #include "cli/backup/log_dir.h"
 #include "cli/output/scratch.h"
+#include "util/number.h"
 #include "util/value.h"
 
 enum {
@@ -16,6 +18,9 @@ enum {
 };
 
 static const char expired_name[] = "expired";
+static const char last_run[] = "LAST-RUN";
+/* In a chain, a number after a dash counts as an index. */
+static const char pause_mark[] = "PAUSE_";
 
 int retention_parse(const char *text, struct retention *out,
                     struct err_info *info)
@@ -33,6 +38,42 @@ int retention_parse(const char *text, struct retention *out,
         return err_set(info, rv, "--keep: %.300s", why.message);
     }
     *out = r;
+    return 0;
+}
+
+/* Return the time since the last run in the newest chain. A chain without
+ * LAST-RUN has got its MANIFEST in that run. */
+static uint64_t present_pause_ms(const char *chain, uint64_t now_ms)
+{
+    const char *const names[] = {last_run, "MANIFEST"};
+    char path[FILE_PATH_MAX];
+    struct stat st;
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+        if (file_path(path, chain, names[i]) == 0 && stat(path, &st) == 0) {
+            return number_excess(now_ms / 1000, (uint64_t)st.st_mtime) * 1000;
+        }
+    }
+    return now_ms;
+}
+
+int retention_record_run(const char *dir, const struct clock_skew *clocks,
+                         struct err_info *info)
+{
+    struct archive_walk w;
+    archive_walk_init(&w, dir);
+    if (!archive_walk_next(&w)) {
+        return 0;
+    }
+    uint64_t ms = present_pause_ms(w.path, clock_skew_now_ms(clocks));
+    int rv = ms > history_number(w.path, pause_mark)
+                 ? history_mark(w.path, pause_mark, ms)
+                 : 0;
+    rv = rv == 0 ? history_mark(w.path, last_run, 0) : rv;
+    if (rv != 0) {
+        return err_set(info, rv, "cannot write to %.300s: %s", w.path,
+                       err_text(rv));
+    }
+    clock_skew_set_mtime(clocks, w.path, last_run);
     return 0;
 }
 
@@ -61,10 +102,14 @@ static bool skip_kept(const struct retention *r, struct archive_walk *w,
      * undoing it needs the chain before. */
     bool has_log = log_dir_read_end(w->dir, &end);
     uint64_t age_ms = r->age_ms == 0 && has_log ? AGE_MS_MIN : r->age_ms;
-    time_t limit = (time_t)(r->now_ms / 1000) - (time_t)((age_ms + 999) / 1000);
+    uint64_t n_kept = 0, pause_ms = 0;
     time_t begun = 0;
-    uint64_t n_kept = 0;
-    while (archive_walk_next(w)) {
+    for (bool is_newest = true; archive_walk_next(w); is_newest = false) {
+        /* A concurrent run writes its pause before LAST-RUN. */
+        pause_ms = is_newest ? present_pause_ms(w->path, r->now_ms) : pause_ms;
+        pause_ms = number_max(pause_ms, history_number(w->path, pause_mark));
+        time_t limit = (time_t)(r->now_ms / 1000) -
+                       (time_t)((age_ms + pause_ms + 999) / 1000);
         if (archive_is_complete(w->path, &begun) && ++n_kept >= r->n_chains &&
             (age_ms == 0 ||
              (begun < limit && !follows_recent(*w, limit, r->now_ms)))) {

@@ -1,6 +1,13 @@
 /* Deletes the old chains (archive.h) of a backup directory, for --keep, and the
  * log files (log_dir.h) that precede all remaining snapshots.
  *
+ * A clock that jumps ahead looks like a pause between two runs. So the age of a
+ * chain leaves out the longest pause since the chain began. Two kinds of empty
+ * files in a chain record the runs while it was the newest:
+ *
+ *   LAST-RUN    its modification time is that of the last run, even a failed
+ * one PAUSE_<ms>  a time between two runs; the highest counts
+ *
  * A chain is renamed before its files are deleted, so an interruption never
  * leaves a partly deleted chain that looks damaged. */
 #ifndef CLI_BACKUP_RETENTION_H
@@ -9,6 +16,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "cli/backup/clock_skew.h"
 #include "util/err.h"
 
 /* At most one of the first two fields is set. If both are 0, everything is
@@ -18,8 +26,7 @@ struct retention {
     uint64_t n_chains;
     /* Keep all chains back to the first that is at least this old. */
     uint64_t age_ms;
-    /* The present, from clock_skew_expiry_ms. If it is 0, everything is kept.
-     */
+    /* From clock_skew_now_ms. If it is 0, everything is kept. */
     uint64_t now_ms;
     /* In the copy, keep the histories of other and of unknown clusters. */
     bool keeps_clusters;
@@ -28,6 +35,11 @@ struct retention {
 /* Parse a number of chains, or a time with a unit. Errors: ERR_INVALID. */
 int retention_parse(const char *text, struct retention *out,
                     struct err_info *info);
+
+/* Record a run before it changes a chain. The caller holds the lock of dir.
+ * Errors: those of file.h. */
+int retention_record_run(const char *dir, const struct clock_skew *clocks,
+                         struct err_info *info);
 
 /* Delete the chains that are older than those to keep. A chain that lacks a
  * file or a valid manifest does not count as kept. The caller holds the lock of

@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "cli/verb/source_kind.h"
 #include "util/beacon.h"
 #include "util/file.h"
 
@@ -82,40 +83,35 @@ static bool is_root_mount(const char *line)
            strcmp(point, "/") == 0;
 }
 
+static bool is_in_image(void)
+{
+    const char *value = getenv("CONCORDCTL_EPHEMERAL");
+    value = value != NULL ? value : getenv(BEACON_VOLUME);
+    return value != NULL && value[0] != '\0';
+}
+
 int ephemeral_check(const struct invocation *in, struct err_info *info)
 {
-    const char *ephemeral = getenv("CONCORDCTL_EPHEMERAL");
-    const char *volume = getenv(BEACON_VOLUME);
-    bool is_one_off = ephemeral != NULL && strcmp(ephemeral, "yes") == 0 &&
-                      getenv("CONCORDCTL_CONTAINER") != NULL;
-    bool is_dropin = volume != NULL && volume[0] != '\0';
+    const char *path =
+        in->verb->writes_to != NULL ? in->verb->writes_to(in) : NULL;
     char mount[LINE_BYTES];
-    if ((!is_one_off && !is_dropin) || in->verb->writes_to == NULL) {
+    if (path != NULL && source_kind_check_target(path, info) != 0) {
+        return ERR_INVALID;
+    }
+    if (path == NULL || !is_in_image() || !find_mount(path, mount) ||
+        !(ephemeral_mount_is_temporary(mount) || is_root_mount(mount))) {
         return 0;
     }
-    const char *path = in->verb->writes_to(in);
-    if (path == NULL || !find_mount(path, mount)) {
-        return 0;
-    }
-    bool is_temporary = ephemeral_mount_is_temporary(mount);
-    if (is_one_off && is_temporary && !in->verb->can_be_drill) {
+    if (!in->verb->can_be_drill) {
         return err_set(
             info, ERR_INVALID,
-            "%.300s would be deleted with this container; use a relative "
-            "path, which is on the host, or mount a folder with 'run -v'",
+            "%.300s would be deleted with this container; write to a named "
+            "volume or a mounted folder of the host, or export to stdout",
             path);
     }
-    if (is_one_off && is_temporary) {
-        (void)verb_fail(0,
-                        "warning: %s is deleted with this container; to keep "
-                        "it, write to a mounted folder or a volume of a node",
-                        path);
-    } else if (is_dropin && (is_temporary || is_root_mount(mount))) {
-        (void)verb_fail(0,
-                        "warning: %s is in no named volume, so it is deleted "
-                        "with this container; copy it out, or write to a "
-                        "mounted folder",
-                        path);
-    }
+    (void)verb_fail(0,
+                    "warning: %s is deleted with this container; to keep "
+                    "it, write to a mounted folder or a volume of a node",
+                    path);
     return 0;
 }

@@ -95,7 +95,7 @@ static unsigned kind_of_file(const char *path)
     return kind != 0 ? kind : SOURCE_FILE;
 }
 
-static bool has_remote_form(const char *path)
+bool source_kind_is_remote(const char *path)
 {
     return path[strcspn(path, ":/")] == ':';
 }
@@ -106,9 +106,6 @@ static unsigned kind_of_absent(const char *path)
     static const struct signature parts[] = {
         {"log", SOURCE_LOG}, {"chain-*", SOURCE_CHAIN}, {NULL, 0}};
     char copy[FILE_PATH_MAX];
-    if (has_remote_form(path)) {
-        return SOURCE_REMOTE;
-    }
     (void)snprintf(copy, sizeof copy, "%s", path);
     unsigned kind = match_signatures(parts, basename(copy));
     return kind != 0 && (kinds_of_directory(dirname(copy)) & SOURCE_BACKUP) != 0
@@ -119,9 +116,11 @@ static unsigned kind_of_absent(const char *path)
 unsigned source_kind_of(const char *path)
 {
     struct stat st;
+    if (source_kind_is_remote(path)) {
+        return SOURCE_REMOTE;
+    }
     if (stat(path, &st) != 0) {
-        return errno == ENOENT || has_remote_form(path) ? kind_of_absent(path)
-                                                        : 0;
+        return errno == ENOENT ? kind_of_absent(path) : 0;
     }
     return S_ISDIR(st.st_mode)   ? kinds_of_directory(path)
            : S_ISREG(st.st_mode) ? kind_of_file(path)
@@ -145,8 +144,8 @@ static const char *const explanations[] = {
     "is an export or data of Redis; use 'concordctl import'",
     "is a directory with data of Redis; give its appendonlydir, AOF or RDB "
     "file to 'concordctl import'",
-    "does not exist here; if it is a remote, use 'concordctl restore', or "
-    "download it with 'rclone copy'",
+    "names a remote; use 'concordctl restore', download it with 'rclone "
+    "copy', or begin a local path with ./",
     "is a file, not a directory; unpack an archive first, or use 'concordctl "
     "import' for a file of keys",
     "does not exist"};
@@ -157,16 +156,24 @@ int source_kind_check(const char *path, unsigned accepted,
     struct stat st;
     unsigned kinds = source_kind_of(path);
     bool exists = stat(path, &st) == 0;
-    if (exists && has_remote_form(path) && (accepted & SOURCE_REMOTE) != 0) {
-        verb_fail(
-            0,
-            "warning: reading the local folder ./%s, not a remote of that "
-            "name; for the remote, rename the folder",
-            path);
+    if (exists && (kinds & accepted) == SOURCE_REMOTE) {
+        verb_fail(0, "reading the remote; for the local folder, write ./%s",
+                  path);
     }
     if (kinds == 0 || (kinds & accepted) != 0) {
         return 0;
     }
     return err_set(info, exists && !S_ISDIR(st.st_mode) ? ERR_IO : ERR_NOTFOUND,
                    "%.300s %s", path, explanations[__builtin_ctz(kinds)]);
+}
+
+int source_kind_check_target(const char *path, struct err_info *info)
+{
+    return !source_kind_is_remote(path)
+               ? 0
+               : err_set(
+                     info, ERR_INVALID,
+                     "%.300s names a remote, which only 'backup DIR --copy-to "
+                     "REMOTE' writes to; begin a local path with ./",
+                     path);
 }

@@ -92,7 +92,7 @@ def check_verify(life, place, newest):
     since = life.rng.choice([m for m in life.moments if m.cluster == last.cluster])
     if since.index > history.max_index_in_names or not history.entries:
         return
-    passes, report = verify(life, place, '--since', f'@{since.time + STEP_S / 2:.0f}')
+    passes, report = verify(life, place, '--partial', '--since', f'@{since.time + STEP_S / 2:.0f}')
     expect(not passes or history.is_damaged or 'does not reach back' in report['messages'] or
            since.is_among(range(min(history.indexes), history.max_index_in_names + 1)),
            f'verify passes without a warning, although it begins after {since}')

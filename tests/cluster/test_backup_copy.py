@@ -115,11 +115,6 @@ class BackupCopy(unittest.TestCase):
         self.assertIn('absent" not found',
                       self.ctl('backup --copy-to missing:', self.dir, env=env, code=3))
 
-    def test_folder_with_a_misleading_name_gets_a_warning_each_time(self):
-        for name, advice in [('far:kv', '--copy-to far:kv')] * 2 + [('list', 'inspect backup')]:
-            self.assertIn(advice, self.ctl.run('backup', name, cwd=self.copy).stderr)
-            self.assertTrue((self.copy / name / 'MANIFEST').is_dir())
-
     def test_read_only_configuration_causes_no_errors(self):
         port, config = free_port(), self.c.dir / 'etc/rclone.conf'
         config.parent.mkdir()

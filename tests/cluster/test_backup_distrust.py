@@ -56,7 +56,7 @@ class Distrust(unittest.TestCase):
                          '+concordkv|backup +concordkv|compact')
         self.add_chain()
         env = FakeTime(self.c.dir, time.time() + DAY_S).env
-        done = self.add_chain('--keep', 1, '--user', 'saver',
+        done = self.add_chain('--keep', '1h', '--user', 'saver',
                               env=env | {'CONCORDKV_PASSWORD': 'secret'})
         report = json.loads(done.stdout)
         self.assertEqual((report['clocks_differ'], report['deleted_chains']), (True, 0))
@@ -64,7 +64,7 @@ class Distrust(unittest.TestCase):
         self.assertEqual(json.loads(self.add_chain('--keep', 1).stdout)['deleted_chains'], 2)
         self.assertNotIn('BACKUP TIME', self.node.logged())
 
-    def test_disputed_time_deletes_nothing(self):
+    def test_disputed_time_is_reported(self):
         c = self.enterContext(Cluster(CTL, SERVER, 3, kind=ClockNode)).start()
         for node in c.nodes:
             node.kill()
@@ -75,7 +75,7 @@ class Distrust(unittest.TestCase):
             node.until_logged('clock_disputed')
         self.node, self.ctl = c.nodes[0], c.ctl
         self.add_chain()
-        self.assertIn('a disputed time', self.add_chain('--keep', 1).stderr)
+        self.assertIn('a disputed time', self.add_chain('--keep', '1h').stderr)
         self.assertTrue(any(self.dir.glob('history-*/chain-0001')))
 
     def test_machine_that_resumes_from_a_snapshot_reads_the_remote_again(self):
@@ -205,8 +205,9 @@ class Distrust(unittest.TestCase):
     def test_drill_reports_a_period_that_the_backup_lacks(self):
         self.add_chain()
         self.assertEqual(self.ctl.run('verify --strict --since now', self.dir).stderr, '')
-        self.assertIn('warning: the history does not reach back',
-                      self.ctl.run('verify --since', '7d ago', self.dir).stderr)
+        for words, code in ('verify --since', 3), ('verify --partial --since', 0):
+            self.assertIn('the history does not reach back',
+                          self.ctl.run(words, '7d ago', self.dir, code=code).stderr)
         self.ctl('verify --strict --since', '7d ago', self.dir, code=3)
         self.ctl('verify --strict', self.dir, code=2)
 

@@ -20,15 +20,22 @@ class Trim(unittest.TestCase):
         self.c.start()
         self.dir, self.copy = self.c.dir / 'backup', self.c.dir / 'copy'
         self.remote = f':local:{self.copy}'
-        self.trim = '--copy-to', self.remote, '--keep', '3d', '--trim-copy'
+        self.trim = '--copy-to', self.remote, '--keep', '2d', '--trim-copy'
         os.environ.update(RCLONE_CONFIG=os.devnull, RCLONE_DISABLE='Move')  # like a bucket
 
     def ctl(self, *words, env=None, **how):
         return self.c.ctl(*words, env=self.clock.env | (env or {}), **how)
 
+    def pass_days(self, days):
+        """With a nightly backup, --keep 2d keeps three days."""
+        for _ in range(days):
+            self.clock.advance(DAY_S)
+            if self.dir.exists():
+                self.ctl('backup', self.dir)
+
     def add_chain(self, after_days=0, folder=None):
         """FLUSHALL begins a chain. Returns a time at which its state is the newest."""
-        self.clock.advance(after_days * DAY_S)
+        self.pass_days(after_days)
         self.node.call('FLUSHALL')
         self.node.call('SET', 'k', self.clock.now())
         self.ctl('backup', folder or self.dir)
@@ -53,6 +60,45 @@ class Trim(unittest.TestCase):
         wrapper.chmod(0o755)
         return {'PATH': f'{wrapper.parent}:{os.environ["PATH"]}'}
 
+    def expect_chains(self, chains):
+        self.trim_leaves([chains])
+        self.assertEqual(sorted(int(c.name[-4:]) for c in self.dir.glob('history-*/chain-*')),
+                         chains)
+
+    def test_all_clocks_ahead_delete_nothing_early(self):
+        self.add_chain()
+        self.add_chain()
+        for days in 30, 60:
+            self.clock.advance(days * DAY_S)
+            self.assertGreater(int(self.node.call('TIME')[0]), self.clock.now() - DAY_S)
+            self.expect_chains([1, 2])
+            self.expect_chains([1, 2])
+            self.node.stop()
+            self.clock.advance(-days * DAY_S)
+            self.node.start(env=os.environ | self.clock.env)
+            self.c.start()
+            self.expect_chains([1, 2])
+        self.add_chain()
+        self.pass_days(4)
+        self.expect_chains([3])
+
+    def test_weekly_job_and_idle_cluster_still_expire(self):
+        self.add_chain()
+        self.add_chain()
+        for chains in [1, 2], [2]:
+            self.clock.advance(7 * DAY_S)
+            self.expect_chains(chains)
+
+    def test_time_after_a_long_pause_counts(self):
+        self.add_chain()
+        self.add_chain()
+        self.clock.advance(30 * DAY_S)
+        self.expect_chains([1, 2])
+        self.pass_days(1)
+        self.expect_chains([1, 2])
+        self.pass_days(2)
+        self.expect_chains([2])
+
     def test_full_remote_is_trimmed_before_the_upload(self):
         for days in 0, 1, 4:
             self.add_chain(days)
@@ -73,7 +119,7 @@ class Trim(unittest.TestCase):
         self.add_chain(2)
         self.trim_leaves([[1, 2, 3], [1, 2]])
         (note := min(self.copy.glob('history-*')) / 'notes.txt').write_text('not ours')
-        self.clock.advance(2 * DAY_S)
+        self.pass_days(2)
         self.trim_leaves([[], [1, 2]])
         self.assertTrue(note.exists())
 
@@ -81,7 +127,7 @@ class Trim(unittest.TestCase):
         other = self.c.dir / 'other'
         for days, folder in (0, other), (1, self.dir), (3, other), (1, self.dir):
             self.add_chain(days, folder)
-        self.trim_leaves([[1, 2], [1, 2]])
+        self.trim_leaves([[1, 2], [1, 2, 3]])  # a nightly run has followed the other's FLUSHALL
 
     def test_idle_history_that_is_continued_stays(self):
         idle = self.enterContext(Cluster(CTL, SERVER, 1))
@@ -91,7 +137,7 @@ class Trim(unittest.TestCase):
         idle.ctl(*words, env=self.clock.env)
         self.add_chain()
         self.add_chain(1)
-        self.clock.advance(4 * DAY_S)
+        self.pass_days(4)
         idle.ctl(*words, env=self.clock.env)
         self.assertIn('another cluster',
                       self.c.ctl.run('backup', self.dir, *self.trim, env=self.clock.env).stderr)
@@ -132,7 +178,7 @@ class Trim(unittest.TestCase):
 
         follow(lambda: self.chains() == [[1]])
         first = {*self.copy.glob('history-*/log/*/*')}
-        for chains in [1, 2], [2, 3]:
+        for chains in [1, 2], [1, 2, 3], [2, 3, 4]:  # the first pause may be a wrong clock
             self.clock.advance(4 * DAY_S)
             follow(lambda chains=chains: self.chains() == [chains])
         self.assertTrue(first and not any(path.exists() for path in first))

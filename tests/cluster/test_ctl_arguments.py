@@ -78,7 +78,6 @@ class Arguments(unittest.TestCase):
                              ('export old.rdb --from-backup backup --direct', 'direct')):
             self.assertIn(f'--{option} has no effect', self.ctl.run(line).stderr, line)
         self.assertNotIn('warning', self.ctl.run('inspect log backup --entries --limit 1').stderr)
-        self.assertEqual(self.ctl('get c --db 1 --db 0', stderr=subprocess.STDOUT), '1\n')
 
     def sources(self):
         """Return each kind of source with the verbs that read it, and the cause of a refusal."""
@@ -98,7 +97,7 @@ class Arguments(unittest.TestCase):
                  'is a chain|has no segment files'),
                 (first('backup/history-*/log'), 'log', 'is only a log'),
                 (first('backup/history-*/log/*/*.lz4'), '', 'one file of the log'),
-                ('far:kv', f'{whole} log backup', 'if it is a remote'),
+                ('far:kv', f'{whole} log backup', 'names a remote'),
                 ('stopped', f'{whole} log snapshot hardstate', 'is the data directory'),
                 ('stopped/log', 'log', 'is only a log'),
                 (first('stopped/log/*.seg'), 'log', 'is only a log'),
@@ -129,10 +128,10 @@ class Arguments(unittest.TestCase):
         self.assertIn('unpack', self.ctl(lines['restore'], 'backup.tgz', code=3))
         self.ctl(lines['restore'], 'stopped/snapshots')  # as advised for one snapshot
 
-    def test_folder_that_hides_a_remote_is_reported(self):
+    def test_folder_hides_no_remote(self):
         os.symlink('backup', self.dir / 'far:hidden')
-        self.assertIn('local folder', self.ctl.run('verify far:hidden').stderr)
-        self.assertNotIn('local folder', self.ctl.run('verify ./far:hidden').stderr)
+        self.assertIn('write ./far:hidden', self.ctl.run('verify far:hidden', code=3).stderr)
+        self.assertNotIn('remote', self.ctl.run('verify ./far:hidden').stderr)
 
 
 if __name__ == '__main__':

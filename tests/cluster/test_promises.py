@@ -170,13 +170,14 @@ class RestartedSource(Case):
 
 
 class Files(Case):
-    def test_export_without_the_right_to_see_expiry_succeeds(self):
+    def test_export_without_the_right_to_see_expiry_needs_partial(self):
         self.start(1)
         self.node.call('HSET', 'h', *range(5000))
         self.node.call(*'ACL SETUSER few on >secret ~* +@all -dump -hpexpiretime -info'.split())
-        done = self.ctl.run('export --user few', env={'CONCORDKV_PASSWORD': 'secret'})
-        self.assertEqual(done.stdout, self.ctl('export'))
-        self.assertIn('allow this user HPEXPIRETIME', done.stderr)
+        login = {'CONCORDKV_PASSWORD': 'secret'}
+        self.assertIn('allow this user HPEXPIRETIME',
+                      self.ctl('export --user few', env=login, code=3))
+        self.assertEqual(self.ctl('export --user few --partial', env=login), self.ctl('export'))
 
     def test_lone_tab_is_imported_or_reported(self):
         self.start(1)
@@ -196,7 +197,7 @@ class OneOffContainer(Case):
         self.node.call('SET', 'k', 'v')
         self.ctl('backup', self.cluster.dir / 'backup')
         lost = Path(self.enterContext(tempfile.TemporaryDirectory(dir='/dev/shm')))
-        env = {'CONCORDCTL_CONTAINER': 'yes', 'CONCORDCTL_EPHEMERAL': 'yes'}
+        env = {'CONCORDCTL_EPHEMERAL': 'yes'}
         done = Ctl(CTL).run('restore --cluster-name drill --initial-cluster 1=node1:7379',
                             self.cluster.dir / 'backup', '--data-dir', lost / 'drill', env=env)
         self.assertIn('restored 1 keys', done.stdout)

@@ -372,7 +372,7 @@ static void warn(const char *dir, const struct options *o, const struct load *l,
                   dir, limit.clock_ms != UINT64_MAX ? "time" : "index");
     }
     if (s->is_under_repair) {
-        verb_fail(0, STATE_UNDER_REPAIR, dir);
+        verb_fail(0, "warning: " STATE_UNDER_REPAIR, dir);
     }
     if (s->precedes_batch && strchr(o->at, '/') == NULL) {
         verb_fail(0,
@@ -420,6 +420,10 @@ int load_moment_for(const char *cluster_id, const char *dir,
                      "%.300s has no log for that position; --at %" PRIu64
                      " uses the state before",
                      dir, s->index);
+    }
+    if (rv == 0 && s->is_under_repair && !o->partial) {
+        rv = err_set(&info, ERR_CORRUPT,
+                     STATE_UNDER_REPAIR ", and --partial accepts less", dir);
     }
     if (rv == 0) {
         warn(dir, o, &l, s);

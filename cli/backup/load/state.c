@@ -10,6 +10,7 @@
 #include "cli/output/clock.h"
 #include "cli/output/progress.h"
 #include "cli/verb/moment.h"
+#include "cli/verb/source_kind.h"
 #include "cli/verb/verb.h"
 #include "node/snapshots/restore.h"
 #include "raftlog/identity.h"
@@ -44,7 +45,8 @@ bool state_is_node(const char *source)
 {
     char path[FILE_PATH_MAX];
     bool exists = false;
-    return file_path(path, source, "identity") == 0 &&
+    return !source_kind_is_remote(source) &&
+           file_path(path, source, "identity") == 0 &&
            file_exists(path, &exists) == 0 && exists;
 }
 

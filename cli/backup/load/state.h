@@ -64,9 +64,9 @@ void state_show_progress(bool is_quiet);
 void state_count_write(void *ctx, unsigned db, const struct bytes *key,
                        bool present);
 
-/* A warning for the user, with the source as its argument. */
+/* A message for the user, with the source as its argument. */
 #define STATE_UNDER_REPAIR                                                     \
-    "warning: %s is under repair and may lack many writes, which its folder "  \
+    "%.300s is under repair and may lack many writes, which its folder "       \
     "'damaged' or another node has; 'concordctl salvage' joins them"
 
 #define STATE_INCOMPLETE "is in the middle of a restore, and lacks keys"

@@ -16,6 +16,7 @@
 #include "cli/inspect/inspect.h"
 #include "cli/output/clock.h"
 #include "cli/output/scratch.h"
+#include "cli/verb/source_kind.h"
 #include "cli/verb/verb.h"
 #include "util/array.h"
 
@@ -132,7 +133,7 @@ static bool is_newest_version(const struct download *d, size_t i)
 int download_open(struct download *d, const char *name)
 {
     *d = (struct download){.name = name};
-    if (!remote_is_named(name)) {
+    if (!source_kind_is_remote(name)) {
         return snprintf(d->dir, sizeof d->dir, "%s", name) < FILE_PATH_MAX
                    ? 0
                    : err_set(&d->failure, ERR_INVALID, "the path is too long");

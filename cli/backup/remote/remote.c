@@ -349,11 +349,6 @@ int remote_read(const char *source, const char *path, uint64_t offset,
     return rv;
 }
 
-bool remote_is_named(const char *source)
-{
-    return source[strcspn(source, ":/")] == ':' && access(source, F_OK) != 0;
-}
-
 static char *place(char out[FILE_PATH_MAX], const struct remote *r,
                    const char *prefix)
 {

@@ -10,9 +10,6 @@
 
 #include "cli/backup/history.h"
 
-/* Whether source has a colon before any slash, and is no existing path. */
-bool remote_is_named(const char *source);
-
 /* Call `take` for each file below source, in no order, with its relative path.
  * Uploads in progress (incoming/) are left out. A result other than 0 ends the
  * listing and is returned. Errors: ERR_NOTFOUND: no such folder, which an

@@ -138,7 +138,7 @@ static void take_clock_skew(struct follow *f, const struct clock_skew *d)
         f->has_jumped = true;
     }
     if (!f->clock_skew.differs) {
-        clock_skew_warn(d, CLOCK_SKEW_KEEPS_ALL);
+        clock_skew_warn(d);
     }
     f->clock_skew = f->offsite.clock_skew = *d;
     f->round_ended_ms = clock_now_ms();

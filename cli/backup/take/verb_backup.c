@@ -35,6 +35,7 @@
 #include "cli/output/scratch.h"
 #include "cli/output/text.h"
 #include "cli/verb/habit.h"
+#include "cli/verb/source_kind.h"
 #include "cli/verb/verb.h"
 #include "node/snapshots/restore.h"
 
@@ -305,7 +306,7 @@ static int begin_chain(struct backup_run *b, struct err_info *info)
 static int read_clocks(struct backup_run *b, struct err_info *info)
 {
     int rv = clock_skew_read(&b->clock_skew, &b->source, info);
-    b->keep.now_ms = clock_skew_expiry_ms(&b->clock_skew);
+    b->keep.now_ms = clock_skew_now_ms(&b->clock_skew);
     return rv == 0 ? history_correct_name(b->in->args[0], b->dir,
                                           b->clock_skew.cluster_ms, info)
                    : rv;
@@ -334,6 +335,7 @@ static int back_up(struct backup_run *b, struct err_info *info)
     rv = rv == 0 ? read_clocks(b, info) : rv;
     rv = rv == 0 ? history_check_cluster(b->dir, b->offered.cluster_id, info)
                  : rv;
+    rv = rv == 0 ? retention_record_run(b->dir, &b->clock_skew, info) : rv;
     /* New states alone leave the history "top" readable for all releases. */
     if (rv == 0 && strcmp(b->dir, b->in->args[0]) != 0) {
         rv = layout_write_format(b->in->args[0], info);
@@ -670,7 +672,7 @@ static int back_up_once(const struct invocation *in, char *history)
     }
     progress_finish(&b.progress);
     doubt_remind(in->args[0], history);
-    clock_skew_warn(&b.clock_skew, CLOCK_SKEW_KEEPS_ALL);
+    clock_skew_warn(&b.clock_skew);
     code =
         rv == 0
             ? conclude(&b)
@@ -684,24 +686,20 @@ static int back_up_once(const struct invocation *in, char *history)
     return code;
 }
 
-/* DIR is always a local folder, also if it looks like a remote or a subcommand.
- * Warn each time, because the first warning may have gone unread. */
-static void warn_of_name(const char *dir)
+/* Refuse a DIR that was not meant as a folder. Returns an exit code. */
+static int check_name(const char *dir)
 {
     const char *meant = habit_advice("backup", dir);
-    if (dir[strcspn(dir, ":/")] == ':') {
-        verb_fail(
-            0,
-            "warning: backing up into the local folder ./%s, not to a "
-            "remote; for a remote, run 'concordctl backup DIR --copy-to %s'",
-            dir, dir);
+    struct err_info info;
+    if (source_kind_check_target(dir, &info) != 0) {
+        return verb_fail(EXIT_CODE_USAGE, "%s", info.message);
     }
-    if (meant != NULL) {
-        verb_fail(0,
-                  "warning: backing up into the folder ./%s, because backup "
-                  "has no subcommands; did you mean 'concordctl %s'?",
-                  dir, meant);
-    }
+    return meant == NULL
+               ? EXIT_CODE_OK
+               : verb_fail(EXIT_CODE_USAGE,
+                           "backup has no subcommands; run 'concordctl %s', or "
+                           "write ./%s for a folder",
+                           meant, dir);
 }
 
 /* Returns an exit code, or HISTORY_WAS_LEFT. */
@@ -736,7 +734,7 @@ int verb_backup(const struct invocation *in)
             EXIT_CODE_USAGE,
             "--exec-timeout needs --exec, or --follow with --copy-to");
     }
-    if (offsite_check(in) != EXIT_CODE_OK) {
+    if (check_name(dir) != EXIT_CODE_OK || offsite_check(in) != EXIT_CODE_OK) {
         return EXIT_CODE_USAGE;
     }
     if (o->confirm &&
@@ -755,7 +753,6 @@ int verb_backup(const struct invocation *in)
     if (layout_check(dir, &info) != 0) {
         return verb_fail(EXIT_CODE_REFUSED, "%s", info.message);
     }
-    warn_of_name(dir);
     /* Create the folder for the lists and for rclone.conf while new files still
      * belong to the user of the copy. A container may have a read-only /tmp. */
     if (offsite_is_wanted(in) &&

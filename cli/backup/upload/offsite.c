@@ -28,6 +28,7 @@
 #include "cli/backup/upload/trim.h"
 #include "cli/output/clock.h"
 #include "cli/output/scratch.h"
+#include "cli/verb/source_kind.h"
 #include "util/array.h"
 #include "util/number.h"
 
@@ -120,8 +121,8 @@ int offsite_check(const struct invocation *in)
                          "--trim-copy needs --copy-to and --keep");
     }
     /* A remote without its colon would silently become a local folder. */
-    if (to != NULL && ((to[0] != '/' && !remote_is_named(to)) ||
-                       is_same_directory(to, in->args[0]))) {
+    if (to != NULL && !source_kind_is_remote(to) &&
+        (to[0] != '/' || is_same_directory(to, in->args[0]))) {
         return verb_fail(
             EXIT_CODE_USAGE,
             "--copy-to needs a remote of rclone, such as s3:bucket, or the "
@@ -496,7 +497,7 @@ int offsite_run(const void *offsite)
     bool is_copied = o->remote.name == NULL || copy_to_remote(*o);
     if (o->trims && o->compares && history_is_newest(o->dir, o->history)) {
         struct retention keep = o->keep;
-        keep.now_ms = clock_skew_expiry_ms(&o->clock_skew);
+        keep.now_ms = clock_skew_now_ms(&o->clock_skew);
         /* Also after a failed upload, because the remote may be full. A failed
          * trim must not make the copied writes count as missing. */
         (void)trim_copy(&o->remote, o->history, &keep,

@@ -44,9 +44,9 @@ static bool is_own(const struct trim *t, const char *name)
 
 static bool is_of_a_backup(const char *path)
 {
-    static const char *const patterns[] = {"chain-*/*.lz4", "chain-*/MANIFEST*",
-                                           "log/*/*.lz4", "log/END*",
-                                           "log/LINKED"};
+    static const char *const patterns[] = {
+        "chain-*/*.lz4", "chain-*/MANIFEST*", "log/*/*.lz4",    "log/END*",
+        "log/LINKED",    "chain-*/LAST-RUN",  "chain-*/PAUSE_*"};
     bool matches = history_is_mark(path);
     for (size_t i = 0; i < sizeof patterns / sizeof *patterns; i++) {
         matches |= fnmatch(patterns[i], path, FNM_PATHNAME) == 0;

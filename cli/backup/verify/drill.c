@@ -6,11 +6,11 @@
 
 #include "cli/backup/clock_skew.h"
 #include "cli/backup/load/replay.h"
-#include "cli/backup/remote/remote.h"
 #include "cli/cluster/view.h"
 #include "cli/inspect/entry.h"
 #include "cli/output/clock.h"
 #include "cli/output/text.h"
+#include "cli/verb/source_kind.h"
 #include "util/number.h"
 
 static struct cluster_view view; /* large */
@@ -18,8 +18,8 @@ static int64_t prepared_ms;      /* by clock_now_ms */
 
 bool drill_is_wanted(const struct invocation *in)
 {
-    return remote_is_named(in->args[0]) || in->options.endpoints != NULL ||
-           in->options.max_age_ms != 0;
+    return source_kind_is_remote(in->args[0]) ||
+           in->options.endpoints != NULL || in->options.max_age_ms != 0;
 }
 
 void drill_prepare(const struct invocation *in, struct load *l)
@@ -36,8 +36,7 @@ void drill_prepare(const struct invocation *in, struct load *l)
     if (conn_open(&source.conn, &view.nodes[view.leader].endpoint,
                   verb_deadline_ms(in), &ignored) == 0 &&
         clock_skew_read(&d, &source, &ignored) == 0) {
-        clock_skew_warn(&d,
-                        "times count by the cluster's clock, if it has one");
+        clock_skew_warn(&d);
         l->request.now_ms = clock_skew_now_ms(&d);
     }
     conn_close(&source.conn);

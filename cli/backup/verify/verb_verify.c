@@ -132,7 +132,8 @@ static void verify_node_files(struct inspect *inspect, struct listing *l,
         return;
     }
     if (s.is_under_repair) {
-        verb_fail(0, STATE_UNDER_REPAIR, source);
+        err_set(&info, ERR_CORRUPT, STATE_UNDER_REPAIR, source);
+        inspect_problem_report(&inspect->problems, source, &info);
     }
     row.state = verify_record_state(inspect, s.index, s.store);
     row.index = s.index;
@@ -254,19 +255,20 @@ static void check_later_histories(struct inspect *inspect, const struct load *l)
     }
 }
 
-/* Warn if the history lacks the start of --since. Returns an exit code. */
+/* Check that the history has the start of --since. Returns an exit code. */
 static int check_since(const struct invocation *in, struct load *l,
                        struct plan_window w, uint64_t since_ms)
 {
     char time[MOMENT_TEXT_MAX];
-    if (since_ms == 0 || plan_reaches_back(l->history, w, since_ms)) {
+    if (since_ms == 0 || since_ms >= l->request.now_ms ||
+        plan_reaches_back(l->history, w, since_ms)) {
         return EXIT_CODE_OK;
     }
     return verb_fail(
-        in->options.strict ? EXIT_CODE_REFUSED : EXIT_CODE_OK,
-        "%sthe history does not reach back to %s; 'concordctl "
-        "inspect backup' lists what can be restored",
-        in->options.strict ? "" : "warning: ", moment_format(time, since_ms));
+        in->options.partial ? EXIT_CODE_OK : EXIT_CODE_REFUSED,
+        "the history does not reach back to %s; 'concordctl inspect backup' "
+        "lists what can be restored, and --partial accepts that",
+        moment_format(time, since_ms));
 }
 
 /* A repair takes the files from the newest history of the backup directory. An
@@ -369,8 +371,9 @@ int verb_verify(const struct invocation *in)
     struct plan_window w = {0, 0};
     struct err_info info;
     uint64_t since_ms = 0;
-    if (o->strict && o->since == NULL) {
-        return verb_fail(EXIT_CODE_USAGE, "--strict needs --since");
+    if ((o->strict || o->partial) && o->since == NULL) {
+        return verb_fail(EXIT_CODE_USAGE, "--%s needs --since",
+                         o->strict ? "strict" : "partial");
     }
     if (drill_is_wanted(in)) {
         drill_prepare(in, &l);
