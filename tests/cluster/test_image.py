@@ -110,8 +110,8 @@ class Image(unittest.TestCase):
         self.assertEqual(self.ctl(f'get k -e 127.0.0.1:{self.port}', beside=self.server), 'v')
         self.assertIn('password', self.ctl('get k', 3))
         self.assertNotIn('warning', self.ctl('backup /data/backups', CONCORDKV_PASSWORD=SECRET))
-        self.assertIn('warning: /opt/out.json is in no named',
-                      self.ctl('export /opt/out.json', beside=self.server))
+        self.assertIn('/opt/out.json would be deleted',
+                      self.ctl('export /opt/out.json', 2, beside=self.server))
         self.assertIn('WRONGPASS', self.ctl('get k', 3, CONCORDKV_PASSWORD='other'))
         for file in self.data.rglob('*'):  # a backup tool can copy each
             self.assertTrue(file.is_dir() or file.is_file() and
