@@ -3,7 +3,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "node/config/former.h"
 #include "node/config/redis_names.h"
@@ -299,20 +298,6 @@ int config_complete(struct config *c, uint64_t id, const char *members,
     return 0;
 }
 
-/* Call it before config_complete, which adds what a lost disk would not have.
- * An empty node that gets no number does not start. */
-static bool founds_alone(const struct config *c)
-{
-    char host[ADDRESS_TEXT_MAX] = "localhost";
-    uint64_t number;
-
-    (void)gethostname(host, sizeof host - 1);
-    number = c->id != 0 ? c->id : config_number_of_host(c, host);
-    return number != 0 && c->n_contacts == 0 &&
-           (c->n_initial == 0 ||
-            (c->n_initial == 1 && c->initial[0].id == number));
-}
-
 int config_load(struct config *c, int argc, char *const *argv, flag_env_cb env,
                 struct err_info *info)
 {
@@ -332,7 +317,6 @@ int config_load(struct config *c, int argc, char *const *argv, flag_env_cb env,
     if (rc == 0) {
         rc = check_together(c, info);
     }
-    c->service.founds_alone = rc == 0 && founds_alone(c);
     c->is_loaded = true;
     return rc;
 }

@@ -2,9 +2,23 @@
 #include "node/daemon/alone.h"
 
 #include <stdio.h>
+#include <unistd.h>
 
 #include "node/daemon/private.h"
 #include "node/wire/members_file.h"
+
+/* An empty node that gets no number does not start. */
+bool daemon_founds_alone(const struct config *c)
+{
+    char host[ADDRESS_TEXT_MAX] = "localhost";
+    uint64_t number;
+
+    (void)gethostname(host, sizeof host - 1);
+    number = c->id != 0 ? c->id : config_number_of_host(c, host);
+    return number != 0 && c->n_contacts == 0 &&
+           (c->n_initial == 0 ||
+            (c->n_initial == 1 && c->initial[0].id == number));
+}
 
 /* Remove this node from the list, and refuse if any member remains. */
 static int check(const struct daemon *d, struct cluster_member *members,

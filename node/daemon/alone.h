@@ -7,10 +7,16 @@
 #ifndef NODE_DAEMON_ALONE_H
 #define NODE_DAEMON_ALONE_H
 
+#include <stdbool.h>
+
 #include "util/err.h"
 
+struct config;
 struct daemon;
 
+/* Whether the settings would found a cluster of one. Call it before the data
+ * directory completes them. */
+bool daemon_founds_alone(const struct config *c);
 /* Check the file `members`, before the log is opened. Errors: ERR_INVALID. */
 int daemon_alone_check(const struct daemon *d, struct err_info *info);
 /* End the process if the node learns of other members later: that file was

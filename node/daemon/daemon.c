@@ -481,6 +481,7 @@ static int open_all(struct daemon *d, struct config *config,
 {
     int rc = notify_check_option(config->keyspace_events, info);
 
+    config->service.founds_alone = daemon_founds_alone(config);
     rc = rc == 0 ? open_service(d, info) : rc;
     if (rc == 0) {
         rc = open_tls(d, info);
