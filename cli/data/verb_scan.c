@@ -20,6 +20,7 @@ struct scan_verb {
     int (*take_page)(struct scan_verb *s, const redisReply *keys);
     uint64_t n_left;        /* until --limit */
     uint64_t n_collections; /* printed with their elements */
+    uint64_t n_inexact;     /* values that are omitted, or may be incomplete */
     uint64_t n_deleted;
     bool is_exact; /* an argument is a whole key, not a prefix */
     bool has_found;
@@ -117,6 +118,7 @@ static int print_collection(struct scan_verb *s, const redisReply *key)
     s->info = f.info;
     s->n_left -= writer.n_written;
     s->n_collections += writer.n_written;
+    s->n_inexact += f.n_changed + f.n_module_keys;
     value_write_close(&writer);
     return code;
 }
@@ -338,6 +340,14 @@ int verb_scan(const struct invocation *in)
                   "%" PRIu64 " keys are collections, which 'import' cannot "
                   "rebuild from these lines; to copy keys, use 'export'",
                   s.n_collections);
+    }
+    if (code == EXIT_CODE_OK && s.n_inexact > 0) {
+        return verb_fail(
+            EXIT_CODE_REFUSED,
+            "%" PRIu64
+            " values are incomplete: they have the type of a module, changed "
+            "while they were read, or could not be watched",
+            s.n_inexact);
     }
     return code == EXIT_CODE_OK ? verb_finish(code)
                                 : verb_fail_call(in, code, &s.info);

@@ -419,6 +419,13 @@ class NoHarm(Case):
         self.move('--finish --partial')
         self.assertEqual(self.writable(), (False, True))
 
+    def test_rdb_export_during_a_move_needs_partial(self):
+        self.begin(1)
+        self.catch_up(self.start('--follow'))
+        file = self.cluster.dir / 'early.rdb'
+        self.assertIn('a move was in progress', self.ctl('export', file, code=3))
+        self.ctl('export --partial', file)
+
     def test_trim_whose_result_redis_hides_stops_the_move(self):
         self.begin(1, 'enable-debug-command yes')
         for line in 'XTRIM x MINID = 1-0 LIMIT 9 ACKED', 'XADD x DELREF MINID = 1-0 9-0 f v':

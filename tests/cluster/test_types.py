@@ -243,6 +243,8 @@ class Types(unittest.TestCase):
             self.node('ACL', 'SETUSER', 'some', 'on', '>secret', '~*', '+@all', '-dump', right)
             rows, warnings = self.export_during(b'HSCAN', action, *user)
             self.assertEqual((len(rows), b'changed' in warnings), (3000, is_reported))
+        for line in 'get h', 'scan --values':
+            self.assertIn('could not be watched', self.ctl(line, *user, code=3))
 
     def test_huge_collection_without_temporary_file_is_dumped(self):
         self.fill_huge_hashes()
