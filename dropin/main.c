@@ -101,7 +101,11 @@ static int run(int argc, char **argv, struct err_info *info)
      * endpoints. */
     rc = rc != 0 ? rc : growth_load(data, info);
     endpoints = getenv("CONCORDKV_ENDPOINTS");
-    endpoints = endpoints != NULL && endpoints[0] != '\0' ? endpoints : NULL;
+    if (rc == 0 && endpoints != NULL && endpoints[0] == '\0') {
+        return err_set(info, ERR_INVALID,
+                       "CONCORDKV_ENDPOINTS is empty: list the nodes of a "
+                       "cluster, or unset it to run one node");
+    }
     rc = rc != 0 ? rc : settings_export(&s, endpoints != NULL, info);
     rc = rc != 0 ? rc : launch_plan(&s, endpoints, data, &launch, info);
     /* A gateway creates no data directory, so it never counts as starting for

@@ -217,12 +217,12 @@ class Launcher(unittest.TestCase):
             'loop': 'include itself', 'quote': 'quote, line 2: unbalanced', 'word': 'word, line 1',
             'wide': 'UTF-16', 'zero': 'zero byte', 'long': '256 words', 'lines': 'one line',
             '/dev/zero': '4 MiB', '/dev/null other': 'argument 2'}
-        for endpoints in '', self.server.peer:
-            for line, message in cases.items():
-                with self.subTest(line=line, endpoints=endpoints):
+        for env, lines in (({}, cases), ({'CONCORDKV_ENDPOINTS': self.server.peer}, cases),
+                           ({'CONCORDKV_ENDPOINTS': ''}, {'': 'CONCORDKV_ENDPOINTS is empty'})):
+            for line, message in lines.items():
+                with self.subTest(line=line, env=env):
                     done = subprocess.run([LAUNCHER, *line.split()], cwd=self.dir, text=True,
-                                          env={'CONCORDKV_ENDPOINTS': endpoints},
-                                          capture_output=True, timeout=WAIT_S)
+                                          env=env, capture_output=True, timeout=WAIT_S)
                     self.assertEqual(done.returncode, 1)
                     self.assertIn(message, done.stderr)
                     self.assertNotIn(SECRET, done.stderr)
