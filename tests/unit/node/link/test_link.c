@@ -380,7 +380,8 @@ static void test_link_golden_detailed_frames_describe_each_client(void **state)
         (struct link_head){.kind = LINK_MOVED, .client = CLIENT, .small = 7},
         "\"\"");
     expect_frame(n->a, LINK_REPLY, "");
-    expect_listed(n, "addr=192.0.2.3:5 laddr=192.0.2.2:6 name= age=9 idle=7 ");
+    expect_listed(
+        n, "addr=192.0.2.3:5 laddr=192.0.2.2:6 fd=-1 name= age=9 idle=7 ");
     golden_check(__FILE__, "link_up-v1-detailed", buffer_data(&sent),
                  buffer_size(&sent));
     open_detailed(n, "[2001:db8::2]:1", "127.0.0.1:5 127.0.0.1:6");
