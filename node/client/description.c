@@ -6,10 +6,10 @@
 #include "node/session/queue.h"
 
 const char description_unknown[] =
-    "id=0 addr= laddr= name= age=0 idle=0 flags=N db=0 sub=0 psub=0 ssub=0 "
-    "multi=-1 watch=0 qbuf=0 qbuf-free=0 argv-mem=0 multi-mem=0 obl=0 oll=0 "
-    "omem=0 tot-mem=0 cmd=NULL user= lib-name= lib-ver= resp=2 fd=-1 "
-    "events= redir=0";
+    "id=0 addr= laddr= fd=-1 name= age=0 idle=0 flags=N db=0 sub=0 psub=0 "
+    "ssub=0 multi=-1 watch=0 qbuf=0 qbuf-free=0 argv-mem=0 multi-mem=0 obl=0 "
+    "oll=0 omem=0 tot-mem=0 cmd=NULL user= lib-name= lib-ver= resp=2 events= "
+    "redir=0";
 
 static void put_name(struct buffer *b, const char *label, struct bytes name)
 {
