@@ -100,7 +100,7 @@ class Follow(unittest.TestCase):
         return sorted(self.history.glob('log/*/*.lz4'), key=lambda path: path.name)
 
     def age_chains(self):
-        for path in self.history.glob('chain-*/[bdM]*'):  # an old LAST-RUN would mean a pause
+        for path in self.history.glob('chain-*/base-*'):
             os.utime(path, (time.time() - 4000,) * 2)
 
     def write_rounds(self, node, n):
