@@ -152,7 +152,7 @@ class Habits(unittest.TestCase):
                 ('backup verify saved', 'verify'), ('scan 0 match o*', 'scan --match'),
                 ('move-leader 2', 'leader transfer')):
             with self.subTest(line):
-                ours = self.advice(line, 0 if line in ('backup list', 'backup status') else 2)
+                ours = self.advice(line, 2)
                 self.assertTrue(ours.startswith(start), ours)
                 ours = ' '.join(words.get(word, word) for word in ours.split())
                 if start == 'restore':
