@@ -671,7 +671,9 @@ static int back_up_once(const struct invocation *in, char *history)
         rv = run(&b, &info);
     }
     progress_finish(&b.progress);
-    doubt_remind(in->args[0], history);
+    if (rv != ERR_CLUSTER) { /* else the history is that of another one */
+        doubt_remind(in->args[0], history);
+    }
     clock_skew_warn(&b.clock_skew);
     code =
         rv == 0
