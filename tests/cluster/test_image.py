@@ -255,14 +255,13 @@ class Image(unittest.TestCase):
         self.start('redis-server --port {port} --script-timeout-ms 50')
         (self.data / 'other').mkdir()
         tls = '--port 0 --tls-port {port} --tls-cert-file c --tls-key-file k '
-        for endpoints in '', self.server.address:
+        for env in {}, {'CONCORDKV_ENDPOINTS': self.server.address}:
             for line, name in (('--port {port}', 'port and bind: '),
                                ('--port 0 --unixsocket /none/s', '/none/s: '),
                                (tls + '--tls-auth-clients no', 'tls-cert-file: '),
                                ('--port {port} --password-file none', 'CONCORDKV_PASSWORD_FILE')):
                 folder = tempfile.mkdtemp(dir=self.data / 'other')
-                text = self.refusal(f'redis-server --dir {folder} {line}',
-                                    CONCORDKV_ENDPOINTS=endpoints)
+                text = self.refusal(f'redis-server --dir {folder} {line}', **env)
                 self.assertIn(name, text)
                 self.assertNotRegex(text, r'[ (]--[a-z]')
         findings = self.ctl('doctor', 3)

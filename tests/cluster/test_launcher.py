@@ -176,9 +176,10 @@ class Launcher(unittest.TestCase):
         # While it reads stdin, and right after exec. Linux cuts the gateway's name.
         for name in 'concordkv-dropin', 'concordkv-gatew', 'concordkv':
             is_launcher = name == 'concordkv-dropin'
-            self.variables['CONCORDKV_ENDPOINTS'] = self.server.peer if 'gate' in name else ''
+            env = self.variables | ({'CONCORDKV_ENDPOINTS': self.server.peer} if 'gate' in name
+                                    else {})
             self.server.enter = 'unshare', '-rpf', '--kill-child'
-            self.server.start('--port', self.server.port, '-', cwd=self.dir, env=self.variables,
+            self.server.start('--port', self.server.port, '-', cwd=self.dir, env=env,
                               stdin=subprocess.PIPE if is_launcher else subprocess.DEVNULL)
             pid = self.server.process.pid
             child = int(until(Path(f'/proc/{pid}/task/{pid}/children').read_text))
