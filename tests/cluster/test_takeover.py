@@ -224,7 +224,7 @@ class Takeover(unittest.TestCase):
         self.in_redis('RPUSH jobs a', 'SAVE')
         self.env['CONCORDKV_ENDPOINTS'] = cluster.nodes[0].address
         self.refused(f"'concordctl import {self.dir}/dump.rdb'")
-        self.env['CONCORDKV_ENDPOINTS'] = ''
+        del self.env['CONCORDKV_ENDPOINTS']
         self.jobs()
         self.node.call('RPUSH', 'jobs', 'b')
         self.env['CONCORDKV_ENDPOINTS'] = cluster.nodes[0].address
