@@ -81,6 +81,15 @@ static int run(int argc, char **argv)
 
 int main(int argc, char **argv)
 {
+    sigset_t stop;
+
+    /* Process 1 would lose SIGTERM while it opens the log, and the container
+     * would run until its stop time ends. The daemon unblocks the signal. */
+    sigemptyset(&stop);
+    sigaddset(&stop, SIGTERM);
+    if (getpid() == 1) {
+        sigprocmask(SIG_BLOCK, &stop, NULL);
+    }
 #ifndef __SANITIZE_ADDRESS__ /* it checks only what comes from malloc */
     slab_enable();
 #endif
