@@ -34,4 +34,5 @@ services:
       COMPOSE_FILE: ${COMPOSE_FILE:-}
       CONCORDKV_ENDPOINTS: node1:6379,node2:6379,node3:6379
       RCLONE_CONFIG: /files/secrets/rclone.conf
-    healthcheck: {disable: true}
+    # The check of the image is for nodes, and `up --wait` of Compose 2 fails on a disabled one.
+    healthcheck: {test: [CMD, "true"]}

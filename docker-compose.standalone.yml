@@ -1,7 +1,7 @@
 # Makes each node of docker-compose.yml look like a plain Redis master with a
 # Sentinel next to it; see docs/CLIENTS.md.
 #
-#   docker-compose -f docker-compose.yml -f docker-compose.standalone.yml up -d
+#   docker compose -f docker-compose.yml -f docker-compose.standalone.yml up -d
 #
 # A Sentinel port is 20,000 above the port with the data: node1:26379 in a
 # container, and 27001 on the host. So CONCORDKV_PORT_1 to 3 need four digits.

@@ -1,19 +1,15 @@
 # Three nodes on this machine, a gateway and the command line tool, for
-# docker-compose v1 (from 1.28) and Compose v2. `scripts/cluster up` starts it, also
-# without a registry; see docs/CONTAINERS.md.
+# Compose 1.29 or later. `scripts/cluster up` starts it, also without a registry;
+# see docs/CONTAINERS.md.
 #
-#   docker-compose up -d
-#   docker-compose run --rm cli status
+#   docker compose up -d
+#   docker compose run --rm cli status
 #
 # There is no password, so the ports are open to this machine only.
 
 x-concordkv: &concordkv
-  image: ${CONCORDKV_IMAGE:-concordkv:1.2.0-dev}
-  build:
-    context: .
-    target: node
-    args:
-      BASE: ${CONCORDKV_BASE:-debian:trixie-slim}
+  image: &image ${CONCORDKV_IMAGE:-concordkv:1.2.0-dev}
+  depends_on: [image]
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
@@ -23,8 +19,8 @@ x-node: &node
   restart: unless-stopped
   # With 0, no limit, each node lets its data take 60% of the machine.
   mem_limit: ${CONCORDKV_CONTAINER_MEMORY:-0}
-  # Longer than --drain-timeout-ms (5 s), so that a leadership transfer is never cut off.
-  stop_grace_period: 20s
+  # A node that heals damaged files may have the last copy, and takes up to 10 minutes to stop.
+  stop_grace_period: 630s
 
 # Options of all nodes, such as `--sync batch`. The variables of single options are not
 # passed on, so that one which was exported for another purpose cannot weaken the cluster.
@@ -46,6 +42,17 @@ x-environment: &environment
     3=${CONCORDKV_HOST:-127.0.0.1}:${CONCORDKV_PORT_3:-7003}
 
 services:
+  # Builds the image, and has no container. Compose would build a separate image for each
+  # service with `build`. Compose 1.29 builds in the order of `depends_on`.
+  image:
+    image: *image
+    build:
+      context: .
+      target: node
+      args:
+        BASE: ${CONCORDKV_BASE:-debian:trixie-slim}
+    scale: 0
+
   node1:
     <<: *node
     command: *flags

@@ -8,6 +8,38 @@ find_compose
 
 compose() { $COMPOSE "$@"; }
 
+# `compose run --rm` without the progress messages of Compose. Version 1 has no setting for
+# that, and also prints the exit code of a failure, so its stderr is filtered.
+compose_run() {
+    if [ "$COMPOSE" != docker-compose ]; then
+        COMPOSE_PROGRESS=quiet $COMPOSE run --rm "$@"
+        return
+    fi
+    { (
+        trap : INT
+        code=0
+        docker-compose run --rm "$@" 2>&1 >&3 3>&- || code=$?
+        echo "compose_exit=$code"
+    ) | drop_compose_messages >&2; } 3>&1
+}
+
+# Copy lines up to compose_exit=CODE, and exit with that code.
+drop_compose_messages() (
+    trap '' INT
+    held='' # a number, which may be the exit code
+    while IFS= read -r line; do
+        [ -z "$held" ] || [ "$line" = "compose_exit=$held" ] || echo "$held"
+        held=''
+        case $line in
+        *compose_exit=*) printf %s "${line%compose_exit=*}" && exit "${line##*=}" ;;
+        'Creating '*_run*' ... '*) ;;
+        '' | *[!0-9]*) printf '%s\n' "$line" ;;
+        *) held=$line ;;
+        esac
+    done
+    exit 1
+)
+
 # within SECONDS COMMAND...: run a command silently, with a time limit. macOS has no
 # `timeout`.
 within() (

@@ -6,8 +6,8 @@ x-node: &node
   command: [concordkv]
   user: "999:999"
   restart: unless-stopped
-  # Longer than the transfer of leadership at a stop.
-  stop_grace_period: 20s
+  # A node that heals damaged files may have the last copy, and takes up to 10 minutes to stop.
+  stop_grace_period: 630s
 
 x-environment: &environment
   CONCORDKV_CLUSTER_SECRET: ${CONCORDKV_CLUSTER_SECRET:?create it with openssl rand -hex 32}

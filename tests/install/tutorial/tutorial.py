@@ -40,7 +40,7 @@ VARYING = re.compile(r'(?<=and )[\d. ms]+(?= old)|\b[0-9a-f]{8,}\b|(?!(?<=_bytes
 IMAGE = 'concordkv:tutorial'
 COMMAND_S = 1500  # the first command builds the image
 CONTROL = re.compile(r'\x1b\[[0-9;?]*[A-Za-z]')
-COMPOSE = '. scripts/internal/compose.sh; docker-compose() { command $COMPOSE "$@"; }'
+NOISE = re.compile(r'_cli_run|-cli-run|^\[\+\]|^WARN')  # of Compose, around a reply
 UTILITIES = 'basename cat date dirname grep id mkdir mktemp rm sed seq sleep tail tee'.split()
 
 
@@ -102,7 +102,7 @@ def swap_ports(text, ports):
 
 def follow(page, env, ports):
     """Run all commands. Returns the page with their output."""
-    prelude, n_commands = [COMPOSE], 0
+    prelude, n_commands = [], 0
 
     def do_command(step, varies):
         nonlocal n_commands
@@ -112,6 +112,8 @@ def follow(page, env, ports):
         print(*filter(str.strip, got), sep='\n', flush=True)
         if code != 0:
             sys.exit(f'the command exited with {code}')
+        if any(map(NOISE.search, got)) and not command.startswith('scripts/'):
+            sys.exit('Compose has added lines to the output')
         if command.startswith('alias '):
             prelude.append(command)
         n_commands += 1
@@ -140,7 +142,7 @@ def main():
         try:
             page = follow(PAGE.read_text(), env, ports)
         finally:
-            run(f'{COMPOSE}\ndocker-compose down -v', env)
+            run('scripts/cluster down -v', env)
     if sys.argv[1:]:
         PAGE.write_text(page)
 
