@@ -78,6 +78,12 @@ jobs:
           - name: exporter
             suite: trixie # the Go of Debian 12 is too old, so the job `long` skips this stage
             command: scripts/check exporter
+          - name: all of the stage compose with the Compose of Debian 13
+            suite: bookworm
+            command: >
+              apt-get -qq install --install-recommends docker-compose &&
+              . scripts/internal/lib.sh && . scripts/internal/compose.sh && engine_start &&
+              scripts/internal/each-compose scripts/check compose
     runs-on: ubuntu-latest
     timeout-minutes: 60
     env:
@@ -91,6 +97,33 @@ jobs:
           docker run --rm --init --privileged --cgroupns host --shm-size 1g -v /var/lib/docker
           -v "$PWD:/src" -w /src -e CI=true debian:${{ matrix.suite }}
           sh -c "chown -R root . && scripts/install-deps check && $COMMAND" scripts/check
+
+  compose-five:
+    runs-on: ubuntu-latest
+    timeout-minutes: 60
+    env:
+      CI: true
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version: '1.26'
+          cache: false
+      - run: sudo apt-get -qq update && sudo apt-get -qq install redis-tools busybox
+      - name: Install a released Compose 5
+        env:
+          GH_TOKEN: ${{ github.token }}
+        run: |
+          mkdir -p ~/.docker/cli-plugins && cd "$RUNNER_TEMP"
+          gh release download v5.6.0 --repo docker/compose --pattern 'docker-compose-linux-x86_64' \
+            --pattern 'docker-compose-linux-x86_64.sha256'
+          sha256sum -c docker-compose-linux-x86_64.sha256
+          install docker-compose-linux-x86_64 ~/.docker/cli-plugins/docker-compose
+          docker compose version --short | grep '^5\.'
+      # Without root, and with the modes of a clone under umask 027.
+      - run: chmod -R g-w,o= . && scripts/compose-check && tests/install/tutorial/tutorial.py
 
   kubernetes:
     runs-on: ubuntu-latest

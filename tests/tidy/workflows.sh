@@ -23,6 +23,7 @@ for job in "$dir"/*.yml:*; do
         go) step=actions/setup-go ;;
         helm) step='go install .*/helm@' ;;
         promtool) step='install .*prometheus' ;;
+        redis-cli) step='install .*redis-tools' ;;
         *) step="install .*$program" ;;
         esac
         grep -q "$step" "$job" || fail "${job##*/} does not install $program"
