@@ -7,14 +7,12 @@ import subprocess
 from pathlib import Path
 
 from installation import Installation, eventually
-from manual import ROOT, blocks, line
+from manual import ROOT, as_typed, blocks, line
 from testbed import free_range
 
 SECURE, PRODUCTION = 'TLS#With compose', 'CONTAINERS#A production set-up'
 UPGRADE, RESTORE = 'UPGRADING#With compose', 'CONTAINERS#Restore'
-PRELUDE = '''docker-compose() { command $COMPOSE "$@"; }
-concordctl() { docker-compose run --rm -T cli "$@"; }
-'''
+PRELUDE = 'concordctl() { docker compose run --rm -T cli "$@"; }\n'
 
 
 class Containers(Installation):
@@ -40,7 +38,7 @@ class Containers(Installation):
         return re.sub(r'(?<=127\.0\.0\.1:)\d+', lambda port: self.ports[port[0]], text)
 
     def admin(self, script: str) -> str:
-        return self.shell(PRELUDE + script, self.tree)
+        return self.shell(as_typed(PRELUDE + script), self.tree)
 
     def follow(self, place: str) -> None:
         for block in blocks(place):
@@ -70,13 +68,13 @@ class Containers(Installation):
         self.tree.mkdir()
         self.callback(shutil.rmtree, self.tree)
         self.copy_sources(self.last_release() if is_old else ROOT)
-        self.callback(self.admin, 'docker-compose logs --no-color >../containers.log || :\n'
-                                  'docker-compose down -v -t 0 --remove-orphans')
+        self.callback(self.admin, 'docker compose logs --no-color >../containers.log || :\n'
+                                  'docker compose down -v -t 0 --remove-orphans')
         print('building the image; the first time takes some minutes')
         self.follow(SECURE)
         self.has_copy = not is_old
         if self.has_copy:
-            self.admin('docker-compose run --rm -T --entrypoint rclone cli '
+            self.admin('docker compose run --rm -T --entrypoint rclone cli '
                        'config create offsite alias remote=/files/backups-offsite\n'
                        'chown --reference=. secrets/rclone.conf\n'
                        f'echo {line("BACKUP#Continuous", "CONCORDKV_FOLLOW")} >>.env')
@@ -85,7 +83,7 @@ class Containers(Installation):
         self.follow(PRODUCTION)
         if not is_old:
             limits = self.admin("docker inspect -f '{{.HostConfig.Memory}}' "
-                                '$(docker-compose ps -q node1 node2 node3 gateway)').split()
+                                '$(docker compose ps -q node1 node2 node3 gateway)').split()
             total = int(self.admin("docker info -f '{{.MemTotal}}'"))
             assert '0' not in limits and sum(map(int, limits)) < total, f'memory limits: {limits}'
             self.start_prometheus()
@@ -97,13 +95,13 @@ class Containers(Installation):
         self.admin(line(SECURE, '/certificates'))
 
     def server_log(self, node: str) -> str:
-        return self.admin(f'docker-compose logs --no-color {node}')
+        return self.admin(f'docker compose logs --no-color {node}')
 
     def stop(self, part: str) -> None:
-        self.admin(f'docker-compose {"stop" if part == "gateway" else "kill"} {part}')
+        self.admin(f'docker compose {"stop" if part == "gateway" else "kill"} {part}')
 
     def start(self, part: str) -> None:
-        self.admin(f'docker-compose start {part}')
+        self.admin(f'docker compose start {part}')
 
     def upgrade_nodes(self) -> None:
         self.copy_sources(ROOT)
@@ -119,12 +117,12 @@ class Containers(Installation):
         first = line(RESTORE, 'offsite') if self.has_copy else local
         if self.has_copy:
             self.admin(line('PRODUCTION#Checklist', 'verify'))
-        state = "docker inspect -f '{{.State.Status}} {{.State.StartedAt}}' $(docker-compose ps -q)"
+        state = "docker inspect -f '{{.State.Status}} {{.State.StartedAt}}' $(docker compose ps -q)"
         before = self.admin(state)
         for recipe in {first, local}:
             refusal = self.admin(f"! {recipe.strip()} --at '10d ago' 2>&1")
             assert 'nothing has changed' in refusal and self.admin(state) == before, refusal
-        lose = 'docker-compose down -v\n'
+        lose = 'docker compose down -v\n'
         recipes = [first, lose + local, local]
         if self.has_copy:
             recipes += f'{lose}rm -r backups\n{first}', first

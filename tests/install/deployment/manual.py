@@ -1,10 +1,22 @@
 """Read commands from the manual. A place is a page and the start of a heading: 'TLS#With'."""
+import functools
 import re
+import subprocess
 import textwrap
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[3]
 CODE = re.compile(r'^```sh\n((?s:.*?))^```$|((?:^ {4}.*\n)+)|`([^`\n]+)`', re.M)
+
+
+@functools.cache
+def has_compose_plugin() -> bool:
+    return subprocess.run(['docker', 'compose', 'version'], capture_output=True).returncode == 0
+
+
+def as_typed(script: str) -> str:
+    """Apply what docs/CONTAINERS.md says about Compose 1.29."""
+    return script if has_compose_plugin() else script.replace('docker compose ', 'docker-compose ')
 
 
 def section(place: str) -> str:

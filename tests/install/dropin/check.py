@@ -27,9 +27,8 @@ USER = ' --user ' + RULES
 
 
 def sh(script, cwd=None, check=True):
-    """Return both outputs. `docker-compose` also works where only the plugin exists."""
-    plugin = '' if shutil.which('docker-compose') else 'docker-compose() { docker compose "$@"; }\n'
-    done = subprocess.run(['bash', '-ec', plugin + script], cwd=cwd, text=True,
+    """Return both outputs."""
+    done = subprocess.run(['bash', '-ec', manual.as_typed(script)], cwd=cwd, text=True,
                           timeout=4 * LIMIT_S, stdin=subprocess.DEVNULL,
                           stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
                           env={**os.environ, 'COMPOSE_PROJECT_NAME': NAME,
@@ -115,7 +114,7 @@ class Sidekiq(unittest.TestCase):
         return [int(line.split()[2]) for line in lines if line.startswith(kind + ' ')]
 
     def enqueue(self, first, n):
-        self.sh('docker-compose run --rm -T worker ruby -r /app/sidekiq_app.rb '
+        self.sh('docker compose run --rm -T worker ruby -r /app/sidekiq_app.rb '
                 f"-e '({first}...{first + n}).each {{ |n| Job.perform_async(n) }}'")
         self.assertFalse(set(self.events('ran')) & set(range(first, first + n)))
         return [*range(first, first + n)]
@@ -142,7 +141,7 @@ class Sidekiq(unittest.TestCase):
 
     def start_web(self):
         """Enqueue jobs until the container is killed."""
-        self.sh(f'docker-compose run -d --no-deps --name {NAME}-web -e APP_FIRST_JOB=2000 '
+        self.sh(f'docker compose run -d --no-deps --name {NAME}-web -e APP_FIRST_JOB=2000 '
                 'worker ruby /app/sidekiq_app.rb')
         until(lambda: self.events('ok'), 'jobs are enqueued', LIMIT_S)
 
@@ -161,21 +160,21 @@ class Sidekiq(unittest.TestCase):
         (self.dir / 'state').symlink_to('run')
         (self.dir / 'journal').touch()
         self.addCleanup(self.sh, f'docker rm -fv {NAME}-kv{{1,2,3}} {NAME}-web || :; '
-                        'docker-compose down -v -t 1 --remove-orphans; '
+                        'docker compose down -v -t 1 --remove-orphans; '
                         f'docker volume rm -f {NAME}_kv{{1,2,3}}; '
                         f'docker run --rm -v "$PWD:/app" {IMAGE} sh -c "rm -rf /app/backups*"')
 
     def test_no_job_is_lost_from_redis_to_a_cluster_whose_leaders_die(self):
         start, (move,) = recipes('Replace')[0], recipes('Move to', REFERENCE)
-        self.sh('docker-compose up -d redis')
+        self.sh('docker compose up -d redis')
         jobs = self.enqueue(0, 300)
         self.assertIn('/redis-server',
-                      self.sh('docker-compose exec -T redis redis-cli -a sesame info server'))
+                      self.sh('docker compose exec -T redis redis-cli -a sesame info server'))
         self.replace_image()
         self.sh(start)
         self.until_ran(jobs)
 
-        self.sh('docker-compose stop worker')
+        self.sh('docker compose stop worker')
         jobs += self.enqueue(1000, 300)
         for i in 1, 2, 3:
             self.sh(f'''docker run -d --name {NAME}-kv{i} --network {NAME}_default \
@@ -203,7 +202,7 @@ class Sidekiq(unittest.TestCase):
 
     def redis(self, line, options=''):
         """Send a command as the application's user, once the service answers."""
-        cli = ('docker-compose exec -T redis redis-cli -e --no-auth-warning --user shop '
+        cli = ('docker compose exec -T redis redis-cli -e --no-auth-warning --user shop '
                f'--pass shop-secret {options}')
         until(lambda: sh(f'{cli} ping', self.dir, check=False) == 'PONG', 'redis answers', LIMIT_S)
         return self.sh(f'{cli} {line}')
@@ -211,10 +210,10 @@ class Sidekiq(unittest.TestCase):
     @staticmethod
     def create_user():
         """That recipe, without the start of the application."""
-        return recipes('Replace')[1].removesuffix(' &&\ndocker-compose up -d\n')
+        return recipes('Replace')[1].removesuffix(' &&\ndocker compose up -d\n')
 
     def started(self):
-        return self.sh('docker inspect -f "{{.State.StartedAt}}" $(docker-compose ps -q worker)')
+        return self.sh('docker inspect -f "{{.State.StartedAt}}" $(docker compose ps -q worker)')
 
     def kill_growth(self, grow, step):
         """Kill that command of the manual when it reports this step."""
@@ -228,13 +227,13 @@ class Sidekiq(unittest.TestCase):
         self.edit('--requirepass sesame', '--requirepass sesame' + USER)
         self.edit('//:sesame@', '//shop:shop-secret@')
         original = (self.dir / 'docker-compose.yml').read_text()
-        self.sh('docker-compose up -d redis')
+        self.sh('docker compose up -d redis')
         jobs = self.enqueue(0, 300)
         self.replace_image()
         self.edit(USER, '')
         self.sh(recipes('Replace')[1])
         self.until_ran(jobs)
-        self.assertIn('leader', self.sh('docker-compose run --rm -T -e CONCORDKV_PASSWORD=sesame '
+        self.assertIn('leader', self.sh('docker compose run --rm -T -e CONCORDKV_PASSWORD=sesame '
                                         'redis concordctl status'))
 
         fetch, growth = recipes('Grow')[:2]
@@ -246,32 +245,32 @@ class Sidekiq(unittest.TestCase):
         self.progress()
         self.assertEqual(self.started(), worker)
         # Like Redis, a killed server can lose the reply that has a worker's job.
-        self.sh('docker-compose stop worker')
+        self.sh('docker compose stop worker')
         for step in STEPS[:-1]:
             self.kill_growth(grow.removesuffix(' &&'), step)
-            self.sh('docker-compose kill redis && docker-compose start redis')
+            self.sh('docker compose kill redis && docker compose start redis')
             n = len(self.events('ok'))
             until(lambda: len(self.events('ok')) > n + 1, 'jobs are enqueued', LIMIT_S)
-        self.sh('docker-compose start worker')
+        self.sh('docker compose start worker')
         self.kill_growth(grow.removesuffix(' &&'), STEPS[-1])
         self.progress()
         self.assertIn('restart this service', self.sh(f'{grow}\n{restart}'))
         self.progress()
         self.assertIn('already', self.sh(grow.removesuffix(' &&')))
-        members = self.sh('docker-compose exec -T redis concordctl member list')
+        members = self.sh('docker compose exec -T redis concordctl member list')
         self.assertEqual(sorted(re.findall(r'(\w+):7379', members)), ['kv1', 'kv2', 'kv3'])
-        leader = self.sh('docker-compose exec -T redis concordctl leader --address').split(':')[0]
-        self.sh(f'docker-compose kill {leader}')
+        leader = self.sh('docker compose exec -T redis concordctl leader --address').split(':')[0]
+        self.sh(f'docker compose kill {leader}')
         self.progress()
         # As if .env were lost.
-        self.sh('COMPOSE_FILE=docker-compose.yml docker-compose up -d redis')
-        until(lambda: 'CONCORDKV_ENDPOINTS=kv1:6379' in self.sh('docker-compose logs redis'),
+        self.sh('COMPOSE_FILE=docker-compose.yml docker compose up -d redis')
+        until(lambda: 'CONCORDKV_ENDPOINTS=kv1:6379' in self.sh('docker compose logs redis'),
               'the service names the variable', LIMIT_S)
-        self.sh('docker-compose up -d redis')
+        self.sh('docker compose up -d redis')
         self.progress()
-        self.assertIn('gateway_started', self.sh('docker-compose logs redis'))
+        self.assertIn('gateway_started', self.sh('docker compose logs redis'))
 
-        self.sh('docker-compose stop worker')
+        self.sh('docker compose stop worker')
         jobs += self.enqueue(1000, 300)
         export, start = recipes('Go back')
         self.sh(export)
@@ -303,7 +302,7 @@ class Sidekiq(unittest.TestCase):
                          .replace(':/data"', f':/data", "{mount}"'))
         self.sh(growth)
         self.assertEqual(self.redis('get order', f'--tls {files}'), 'paid')
-        members = self.sh('docker-compose exec -T redis concordctl member list')
+        members = self.sh('docker compose exec -T redis concordctl member list')
         self.assertEqual(sorted(re.findall(r'(\w+):7379', members)), ['kv1', 'kv2', 'kv3'])
 
 
@@ -321,14 +320,14 @@ class Restores(unittest.TestCase):
         self.from_backup, self.from_rdb, self.undo = recipes('Restore')
         self.file = self.dir / 'docker-compose.yml'
         self.file.write_text(self.SERVICE + backup)
-        self.addCleanup(self.sh, 'docker-compose down -v -t 1 --remove-orphans; '
+        self.addCleanup(self.sh, 'docker compose down -v -t 1 --remove-orphans; '
                         f'docker volume rm -f {NAME}_kv{{1,2,3}}; '
                         f'docker run --rm -v "$PWD:/app" {IMAGE} sh -c "rm -rf /app/backups*"')
         self.sh(recipes('Replace')[1])
         self.n_writes = 0
 
     def redis(self, line, login='-a sesame'):
-        cli = f'docker-compose exec -T redis redis-cli -e --no-auth-warning {login}'
+        cli = f'docker compose exec -T redis redis-cli -e --no-auth-warning {login}'
         until(lambda: self.sh(f'{cli} dbsize', False).isdigit(), 'redis answers', LIMIT_S)
         return self.sh(f'{cli} {line}')
 
@@ -336,7 +335,7 @@ class Restores(unittest.TestCase):
         """Write a new value, and wait until the continuous backup has it."""
         self.n_writes += 1
         self.redis(f'set user:1 write-{self.n_writes}')
-        export = ('docker-compose exec -T backup concordctl export --format rdb '
+        export = ('docker compose exec -T backup concordctl export --format rdb '
                   '--from-backup /backups | cat -v')
         until(lambda: f'write-{self.n_writes}' in self.sh(export, False), 'a backup', LIMIT_S)
 
@@ -346,9 +345,9 @@ class Restores(unittest.TestCase):
 
     def check_worst_days(self, recipe, refused, prepare):
         """Restore after a refusal, on an empty machine, and twice."""
-        state = ("docker-compose ps -q | xargs -r docker inspect -f "
+        state = ("docker compose ps -q | xargs -r docker inspect -f "
                  "'{{.State.Status}} {{.State.StartedAt}}'")
-        for event in ':', 'docker-compose down -v', ':':
+        for event in ':', 'docker compose down -v', ':':
             self.write()
             self.sh(f'{prepare}\n{event}')
             before = self.sh(state)
@@ -357,7 +356,7 @@ class Restores(unittest.TestCase):
             self.restore(recipe)
         self.restore(recipe)
         self.write()
-        self.sh('docker-compose stop backup')
+        self.sh('docker compose stop backup')
         self.redis('set user:1 lost')
         self.restore(self.from_backup)
 
@@ -370,7 +369,7 @@ class Restores(unittest.TestCase):
         self.check_worst_days(
             self.from_rdb, self.from_rdb.replace('backup.rdb', 'cut.rdb'),
             f'{self.save}head -c -3 backup.rdb >cut.rdb\n'
-            'docker-compose exec -T redis concordctl put user:1 lost')
+            'docker compose exec -T redis concordctl put user:1 lost')
 
     def test_deleted_keys_are_restored(self):
         self.write()
@@ -404,12 +403,12 @@ class Restores(unittest.TestCase):
         until(lambda: '--history' in self.sh(self.verify, False), 'the backup doubts', LIMIT_S)
         self.sh(manual.line(f'{REFERENCE}#Going back', '--confirm'))
         self.write()
-        self.sh(f'docker-compose rm -sf redis; docker volume rm {NAME}_redis')
-        self.assertIn('set CONCORDKV_ENDPOINTS', self.sh('! docker-compose run --rm -T redis'))
+        self.sh(f'docker compose rm -sf redis; docker volume rm {NAME}_redis')
+        self.assertIn('set CONCORDKV_ENDPOINTS', self.sh('! docker compose run --rm -T redis'))
         usual = self.file.read_text()
         endpoints = manual.line(f'{REFERENCE}#Move to', 'environment:')
         self.file.write_text(usual.replace('    restart:', f'    {endpoints}\n    restart:', 1))
-        self.restore('docker-compose up -d redis')
+        self.restore('docker compose up -d redis')
         self.file.write_text(usual)
         self.restore(self.from_backup)
 
