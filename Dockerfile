@@ -18,6 +18,10 @@ RUN cmake --preset release -B /build -DBUILD_TESTING=OFF >/dev/null && \
         concordkv-bench concordkv-dropin && \
     DESTDIR=/out cmake --install /build --prefix /usr --strip \
         --component programs >/dev/null
+# COPY would keep the modes of the tree, which depend on the umask of its owner.
+RUN install -D -t /out/usr/libexec/concordkv scripts/internal/image-cli \
+        scripts/internal/image-health && \
+    install -D -m 644 -t /out/usr/share/doc/concordkv LICENSE
 # The packages of the libraries that the programs load: their names differ from
 # one Debian to the next.
 RUN ldd /out/usr/bin/* | awk '$2 == "=>" { print $3 }' | sort -u | \
@@ -33,9 +37,7 @@ RUN apt-get -q update && \
     DEBIAN_FRONTEND=noninteractive xargs apt-get -y -q install \
         --no-install-recommends ca-certificates rclone </tmp/packages && \
     apt-get clean && /tmp/image-user && rm -rf /var/lib/apt/lists/* /tmp/*
-COPY scripts/internal/image-cli scripts/internal/image-health /usr/libexec/concordkv/
 COPY --from=build /out/usr/ /usr/
-COPY LICENSE /usr/share/doc/concordkv/LICENSE
 
 # scripts/build-release takes the settings of an image from its LABEL to the next
 # empty line, and gives them to an empty image. WORKDIR comes before USER, because
