@@ -75,8 +75,8 @@ spec:
     metadata:
       labels: {app.kubernetes.io/name: concordkv}
     spec:
-      # Longer than --drain-timeout-ms and the last write to disk.
-      terminationGracePeriodSeconds: 20
+      # A node that heals damaged files may have the last copy, and takes up to 10 minutes to stop.
+      terminationGracePeriodSeconds: 630
       automountServiceAccountToken: false
       enableServiceLinks: false
       securityContext:
@@ -151,6 +151,7 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 3
+            terminationGracePeriodSeconds: 20  # a node that hangs does not heal
           # An election is shorter than the time to two failures.
           readinessProbe:
             httpGet: {path: /readyz, port: http}

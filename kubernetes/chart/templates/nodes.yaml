@@ -34,6 +34,8 @@ spec:
   podManagementPolicy: Parallel
   updateStrategy: {type: OnDelete}  # The manager replaces the pods.
   {{- include "concordkv.workload" $nodes | nindent 2 }}
+      # A node that heals damaged files may have the last copy, and takes up to 10 minutes to stop.
+      terminationGracePeriodSeconds: 630
       {{- if not .Values.singleMachine }}
       {{- include "concordkv.spread" $nodes | nindent 6 }}
       affinity:
@@ -85,7 +87,8 @@ spec:
           ports: [{name: http, containerPort: 8379}]
           # A node answers nothing while it loads its data: allow 30 minutes.
           startupProbe: {httpGet: {path: /livez, port: 8379}, periodSeconds: 2, failureThreshold: 900}
-          livenessProbe: {httpGet: {path: /livez, port: 8379}, timeoutSeconds: 5}
+          # A node that hangs does not heal.
+          livenessProbe: {httpGet: {path: /livez, port: 8379}, timeoutSeconds: 5, terminationGracePeriodSeconds: 20}
           readinessProbe: {httpGet: {path: /readyz, port: 8379}, periodSeconds: 2, timeoutSeconds: 2, failureThreshold: 2}
           resources: {{ .Values.singleMachine | ternary (include "concordkv.toolResources" .) (toJson .Values.resources) }}
           volumeMounts:

@@ -82,6 +82,20 @@ func TestRenderManagerNeedsNoMachineToStop(t *testing.T) {
 	}
 }
 
+func TestRenderLetsNodeHealBeforeItStops(t *testing.T) {
+	plain, err := decode(text(t))
+	must(t, err)
+	for _, set := range []*apps.StatefulSet{render(t, "")["statefulsets/kv"].(*apps.StatefulSet), plain.set} {
+		pod := set.Spec.Template.Spec
+		if s := pod.TerminationGracePeriodSeconds; s == nil || *s < 630 {
+			t.Errorf("%s kills a node that heals", set.Name)
+		}
+		if s := pod.Containers[0].LivenessProbe.TerminationGracePeriodSeconds; s == nil || *s > 30 {
+			t.Errorf("%s waits long for a node that hangs", set.Name)
+		}
+	}
+}
+
 func TestRenderDeclaresPortsAsTCP(t *testing.T) {
 	plain, err := decode(text(t))
 	must(t, err)
