@@ -108,11 +108,11 @@ static const char *terminal_refusal(enum record_format format)
     if (!isatty(STDOUT_FILENO)) {
         return NULL;
     }
-    /* `docker-compose run cli export >FILE` gives the container a terminal,
+    /* `docker compose run cli export >FILE` gives the container a terminal,
      * which adds CR and the messages to the records. */
     if (getenv("CONCORDCTL_CONTAINER") != NULL) {
         return "the terminal of a container would alter the export; name a "
-               "FILE, or use 'docker-compose run -T'";
+               "FILE, or use 'docker compose run -T'";
     }
     return format == RECORD_RESP || format == RECORD_AOF || format == RECORD_RDB
                ? "RESP and RDB can contain bytes that control the terminal; "
