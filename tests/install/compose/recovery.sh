@@ -16,7 +16,12 @@ export COMPOSE_PROJECT_NAME="concordkv-recovery-$$"
 exec </dev/null
 
 as_root() { docker run --rm -u 0 -v "$dir:/w" -w /w --entrypoint env "$CONCORDKV_IMAGE" "$@"; }
-trap 'compose down -v -t 0 --remove-orphans >/dev/null 2>&1; as_root rm -rf data; rm -rf "$dir"' EXIT
+finish() {
+    compose down -v -t 0 --remove-orphans || :
+    # Compose 5 keeps the volumes that no service uses.
+    for n in 1 2 3; do docker volume rm "${COMPOSE_PROJECT_NAME}_node$n" || :; done
+} >/dev/null 2>&1
+trap 'finish; as_root rm -rf data; rm -rf "$dir"' EXIT
 trap 'exit 1' INT TERM
 
 fail() { cat out && echo "FAILED: $*" && exit 1; }
