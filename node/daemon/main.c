@@ -13,9 +13,10 @@
 
 /* Options of jemalloc(3). Its own thread returns freed pages within a second;
  * with the allocator of the C library that stalls the loop. There is one arena,
- * also for large blocks, so that each thread reuses what another has freed. */
+ * also for large blocks, so that each thread reuses what another has freed.
+ * The heap has no large pages; util/memory.h says why. */
 const char *malloc_conf = "background_thread:true,dirty_decay_ms:1000,"
-                          "narenas:1,oversize_threshold:0";
+                          "narenas:1,oversize_threshold:0,thp:never";
 
 static const char *environment(const char *name)
 {
