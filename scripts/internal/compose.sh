@@ -79,7 +79,10 @@ needs_containers() {
     have apt-get || return 0
     grep -qsx ID=debian /etc/os-release || pkg-config --atleast-version=0.22 raft 2>/dev/null ||
         return 0
-    [ "$SUDO" = none ] || set -- build # the others can be installed during the build
+    # Debian 12 and 13 have the other groups, which can be installed during the build.
+    if [ "$SUDO" != none ] && grep -qsxE 'VERSION_CODENAME=(bookworm|trixie)' /etc/os-release; then
+        set -- build
+    fi
     ! scripts/install-deps "$@" && say "using Docker instead"
 }
 
