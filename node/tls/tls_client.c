@@ -94,11 +94,11 @@ static bool expect_host(SSL *ssl, const char *host)
 {
     size_t size = strlen(host);
     char *name = strndup(host, size - (size > 1 && host[size - 1] == '.'));
+    X509_VERIFY_PARAM *expected = SSL_get0_param(ssl);
     bool is_done =
-        name != NULL &&
-        (X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(ssl), name) == 1 ||
-         (SSL_set1_host(ssl, name) == 1 &&
-          SSL_set_tlsext_host_name(ssl, name) == 1));
+        name != NULL && (X509_VERIFY_PARAM_set1_ip_asc(expected, name) == 1 ||
+                         (X509_VERIFY_PARAM_set1_host(expected, name, 0) == 1 &&
+                          SSL_set_tlsext_host_name(ssl, name) == 1));
 
     free(name);
     return is_done;
