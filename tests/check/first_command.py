@@ -9,6 +9,7 @@ from small_tree import SmallTree
 TOOLS = 'sh awk basename cat date dirname env grep rm sed seq sleep tee uname sort paste'.split()
 # A package is a file in installed/. The backports have libraft, and may be gone.
 APT_GET = '''[ ! -e offline ] || exit 100
+for word; do [ ! -e "dropped/$word" ] || exit 100; done
 case $* in
 *update*) [ ! -e gone ] || ! grep -qs backports apt/sources.list.d/* ;;
 *) for word; do case $word in -*) ;; *) : >"installed/${word%=*}" ;; esac; done
@@ -62,6 +63,24 @@ class FirstCommand(SmallTree):
     def test_debian_without_sudo_uses_docker(self):
         self.imitate('debian', user=1000)
         self.expect_containers()
+
+    def test_other_debian_uses_docker_if_it_lacks_a_package(self):
+        self.imitate('debian')
+        self.write('os-release', 'ID=debian\nVERSION_CODENAME=forky\n')
+        self.write('apt/sources.list', 'deb http://mirror.example forky main\n')
+        self.write('dropped/libcsv-dev', '')
+        self.expect_containers()
+        (self.tree / 'dropped/libcsv-dev').rename(self.tree / 'dropped/rclone')
+        self.start('scripts/check', 'quick')
+        self.assertIn('way: containers', self.output)
+        self.start('scripts/demo')
+        self.assertIn('way: native', self.output)
+
+    def test_targets_of_tests_are_found_with_each_cmake(self):
+        for name in '[=[util/test_file]=]', '"util/test_file"':
+            self.write('tests/CTestTestfile.cmake', f'add_test({name} "{self.tree}/tests/unit")\n')
+            self.call('scripts/internal/test-targets', self.tree)
+            self.assertEqual(self.output, 'util/test_file tests/unit\n')
 
     def test_fedora_with_libraft_uses_docker(self):
         self.imitate('fedora', has_apt=False, has_libraft=True)
