@@ -4,10 +4,13 @@
 #include <poll.h>
 #include <signal.h>
 #include <stdlib.h>
+#include <sys/mman.h>
+#include <unistd.h>
 
 #include "node/command/notify.h"
 #include "node/net/run_clock.h"
 #include "node/net/server_log.h"
+#include "util/memory.h"
 #include "util/value.h"
 
 _Static_assert((int)IDLE_TICK_MS <= (int)RUN_CLOCK_READ_MS,
@@ -43,6 +46,19 @@ static void log_event(void *daemon, enum event_level level, const char *line)
     server_log_line(level, line);
 }
 
+/* Keep large pages out of the heap (util/memory.h). glibc has no setting for
+ * that, and the part that the heap grows by does not inherit the advice. */
+static void advise_heap(void)
+{
+    static uintptr_t first;
+    uintptr_t end = (uintptr_t)sbrk(0) & -(uintptr_t)MEMORY_LARGE_BYTES;
+
+    first = first != 0 ? first : end + MEMORY_LARGE_BYTES;
+    if (end > first) {
+        (void)madvise((void *)first, end - first, MADV_NOHUGEPAGE);
+    }
+}
+
 static void tick(uv_timer_t *timer)
 {
     struct daemon *d = timer->data;
@@ -52,6 +68,7 @@ static void tick(uv_timer_t *timer)
     clients_timer(d);
     uplinks_timer(d);
     secrets_timer(d);
+    advise_heap();
 }
 
 /* Begin a clean stop. A second call stops the gateway at once. */

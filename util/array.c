@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "util/err.h"
-#include "util/memory.h"
 
 enum { CAPACITY_MIN = 8 };
 
@@ -23,7 +22,6 @@ int array_grow(void *array, size_t *capacity, size_t n, size_t element_bytes)
     if (data == NULL) {
         return ERR_NOMEM;
     }
-    memory_prefer_large_pages(data, grown * element_bytes);
     memcpy(array, &data, sizeof data);
     *capacity = grown;
     return 0;

@@ -4,7 +4,6 @@
 
 #include <assert.h>
 #include <stdint.h>
-#include <stdlib.h>
 
 #include "util/memory.h"
 
@@ -32,11 +31,10 @@ void *block_new(size_t size)
     if (size > SIZE_MAX - sizeof *header) {
         return NULL;
     }
-    header = malloc(sizeof *header + size);
+    header = memory_alloc(sizeof *header + size);
     if (header == NULL) {
         return NULL;
     }
-    memory_prefer_large_pages(header, size);
     header->h.size = size;
     header->h.n_refs = 1;
     __atomic_add_fetch(&bytes_in_use, size, __ATOMIC_RELAXED);
@@ -71,7 +69,7 @@ void block_unref(void *block)
     assert(before > 0);
     if (before == 1) {
         __atomic_sub_fetch(&bytes_in_use, header->h.size, __ATOMIC_RELAXED);
-        free(header);
+        memory_free(header);
     }
 }
 

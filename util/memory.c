@@ -1,20 +1,95 @@
 #include "util/memory.h"
 
+#include <fcntl.h>
+#include <stdbool.h>
 #include <stdint.h>
+#include <stdlib.h>
+#include <string.h>
 #include <sys/mman.h>
 #include <unistd.h>
 
+/* A mapping of memory_alloc begins with its size; the data follow here. */
+enum { HEAD_BYTES = 64 };
+/* By default, a process can have 65,530 mappings; this allows a quarter. */
+#define MAPPED_BYTES_MAX (16384ULL * MEMORY_LARGE_BYTES)
+
+static size_t mapped_bytes; /* Atomic. */
+
+/* Without large pages malloc is faster, because it reuses freed memory. */
+static bool has_large_pages(void)
+{
+    char setting[64] = "";
+#ifndef __SANITIZE_ADDRESS__ /* it checks only what comes from malloc */
+    int fd = open("/sys/kernel/mm/transparent_hugepage/enabled",
+                  O_RDONLY | O_CLOEXEC);
+
+    if (fd >= 0) {
+        (void)!read(fd, setting, sizeof setting - 1);
+        (void)close(fd);
+    }
+#endif
+    return setting[0] != '\0' && strstr(setting, "[never]") == NULL;
+}
+
+static bool is_mapped(void *data)
+{
+    return (uintptr_t)data % MEMORY_LARGE_BYTES == HEAD_BYTES;
+}
+
+/* Allocate from the heap, at an address that is_mapped rejects. */
+static void *heap_alloc(size_t size)
+{
+    void *data = malloc(size);
+
+    if (is_mapped(data)) {
+        free(data);
+        return posix_memalign(&data, 2 * HEAD_BYTES, size) == 0 ? data : NULL;
+    }
+    return data;
+}
+
+void *memory_alloc(size_t size)
+{
+    size_t *head, total = HEAD_BYTES + size;
+
+    if (size < MEMORY_LARGE_BYTES || size > MAPPED_BYTES_MAX ||
+        memory_mapped_bytes() > MAPPED_BYTES_MAX - size || !has_large_pages()) {
+        return heap_alloc(size);
+    }
+    total += (0 - total) % (size_t)sysconf(_SC_PAGESIZE);
+    head = memory_map_aligned(total);
+    if (head == NULL) { /* under ulimit -v, the heap may have the addresses */
+        return heap_alloc(size);
+    }
+    memory_prefer_large_pages(head, total);
+    *head = total;
+    __atomic_add_fetch(&mapped_bytes, total, __ATOMIC_RELAXED);
+    return (char *)head + HEAD_BYTES;
+}
+
+void memory_free(void *data)
+{
+    if (is_mapped(data)) {
+        size_t *head = (void *)((char *)data - HEAD_BYTES);
+
+        __atomic_sub_fetch(&mapped_bytes, *head, __ATOMIC_RELAXED);
+        memory_unmap(head, *head);
+    } else {
+        free(data);
+    }
+}
+
+size_t memory_mapped_bytes(void)
+{
+    return __atomic_load_n(&mapped_bytes, __ATOMIC_RELAXED);
+}
+
 void memory_prefer_large_pages(void *data, size_t size)
 {
-    uintptr_t page, first;
-
-    if (data == NULL || size < MEMORY_LARGE_BYTES) {
-        return;
+    if (data != NULL && size >= MEMORY_LARGE_BYTES) {
+        /* Without support for it, nothing changes. */
+        (void)madvise(data, size, MADV_HUGEPAGE);
     }
-    page = (uintptr_t)sysconf(_SC_PAGESIZE);
-    first = (uintptr_t)data / page * page;
-    /* Without support for it, nothing changes. */
-    (void)madvise((void *)first, (uintptr_t)data + size - first, MADV_HUGEPAGE);
 }
 
 void *memory_map(void *data, size_t old_size, size_t size)
@@ -34,23 +109,22 @@ void memory_unmap(void *data, size_t size)
     (void)munmap(data, size);
 }
 
-void *memory_map_aligned(void)
+void *memory_map_aligned(size_t size)
 {
-    size_t size = MEMORY_LARGE_BYTES;
-    char *start = mmap(NULL, 2 * size, PROT_READ | PROT_WRITE,
+    char *start = mmap(NULL, MEMORY_LARGE_BYTES + size, PROT_READ | PROT_WRITE,
                        MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
-    size_t after;
+    size_t after = (uintptr_t)start % MEMORY_LARGE_BYTES;
+    size_t before = MEMORY_LARGE_BYTES - after;
 
     if (start == MAP_FAILED) {
         return NULL;
     }
     /* Keep the highest part: the kernel joins it with the last mapping. */
-    after = (uintptr_t)start % size;
-    memory_unmap(start, size - after);
+    memory_unmap(start, before);
     if (after > 0) {
-        memory_unmap(start + 2 * size - after, after);
+        memory_unmap(start + before + size, after);
     }
-    return start + size - after;
+    return start + before;
 }
 
 void memory_prefer_small_pages(void *data, size_t size)

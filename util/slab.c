@@ -172,7 +172,7 @@ static struct chunk *chunk_new(bool is_first)
     void *c = NULL;
 
     if (!uses_malloc) {
-        c = memory_map_aligned();
+        c = memory_map_aligned(CHUNK_BYTES);
         memory_prefer_large_pages(is_first ? NULL : c, CHUNK_BYTES);
     } else if (posix_memalign(&c, SLAB_BYTES, SINGLE_BYTES) != 0) {
         return NULL;

@@ -6,7 +6,6 @@
 
 #include "node/command/elements.h"
 #include "node/resp/number.h"
-#include "util/memory.h"
 
 /* ---- SETBIT, GETBIT ---- */
 
@@ -488,7 +487,6 @@ void command_bitop(struct command_env *env, uint32_t argc,
         command_out_of_memory(env, reply);
         goto done;
     }
-    memory_prefer_large_pages(bits, result.size);
     combine_all(env, operation, values, n, bits, result.size);
     result.data = bits;
     if (result.size > 0

@@ -13,7 +13,6 @@
 #include "node/resp/resp.h"
 #include "util/block.h"
 #include "util/err.h"
-#include "util/memory.h"
 
 enum {
     N_INLINE = sizeof((struct proposal *)0)->inline_argv / sizeof(struct bytes),
@@ -180,7 +179,6 @@ static int proposal_make_argv(struct proposal *p, uint32_t argc)
     p->argv = p->inline_argv;
     if (argc > N_INLINE) {
         p->argv = malloc(argc * sizeof *p->argv);
-        memory_prefer_large_pages(p->argv, argc * sizeof *p->argv);
         if (p->argv == NULL) {
             return ERR_NOMEM;
         }

@@ -401,7 +401,7 @@ void stream_add(struct stream *s, struct stream_id id, uint64_t n_fields,
 {
     size_t size = (size_t)stream_entry_size(n_fields, pairs);
     uint8_t small[SMALL_ENTRY];
-    uint8_t *space = size <= sizeof small ? small : malloc(size);
+    uint8_t *space = size <= sizeof small ? small : memory_alloc(size);
     struct byte_writer w;
     struct name name;
     bool is_shared;
@@ -411,7 +411,6 @@ void stream_add(struct stream *s, struct stream_id id, uint64_t n_fields,
         collection_fail(&s->c);
         return;
     }
-    memory_prefer_large_pages(space, size);
     is_shared = share(s, n_fields, pairs);
     w = byte_writer(space, size);
     byte_put_varint(&w, is_shared ? 0 : n_fields);
@@ -424,7 +423,7 @@ void stream_add(struct stream *s, struct stream_id id, uint64_t n_fields,
     s->last_id = id;
     s->n_added++;
     if (space != small) {
-        free(space);
+        memory_free(space);
     }
 }
 

@@ -17,6 +17,7 @@
 #include "node/report/info.h"
 #include "node/resp/resp.h"
 #include "util/file.h"
+#include "util/memory.h"
 #include "util/slab.h"
 
 #if defined(__SANITIZE_ADDRESS__)
@@ -46,7 +47,8 @@ static uint64_t allocated_bytes(struct daemon *d)
         mallctl("stats.allocated", &bytes, &size, NULL, 0) == 0) {
         struct slab_stats heap = slab_get_stats();
 
-        d->allocated_bytes = bytes + (heap.uses_malloc ? 0 : heap.object_bytes);
+        d->allocated_bytes = bytes + memory_mapped_bytes() +
+                             (heap.uses_malloc ? 0 : heap.object_bytes);
         d->allocated_due_ms = daemon_now_ms() + DAEMON_TICK_MS;
     }
     return d->allocated_bytes;

@@ -9,7 +9,8 @@
 #include "util/memory.h"
 
 enum {
-    /* From this capacity on, the memory is a mapping. One value needs less. */
+    /* From this capacity on, the memory is a mapping that grows without a copy.
+     */
     BUFFER_MAPPED = 9 * 1024 * 1024,
     BUFFER_FIRST = 256, /* first allocation, bytes */
     BUFFER_KEPT = 16384 /* buffer_clear frees a larger allocation */
@@ -25,7 +26,7 @@ void buffer_close(struct buffer *b)
     if (b->capacity >= BUFFER_MAPPED) {
         memory_unmap(b->base, b->capacity);
     } else if (b->base != NULL) {
-        free(b->base);
+        memory_free(b->base);
     }
     buffer_init(b);
 }
@@ -42,38 +43,28 @@ static void buffer_pack(struct buffer *b)
     }
 }
 
-/* realloc would copy large contents into small pages, with a fault for each. A
- * mapping has large pages, and grows without a copy. */
-static uint8_t *grow_mapped(struct buffer *b, size_t capacity)
-{
-    bool was_mapped = b->capacity >= BUFFER_MAPPED;
-    uint8_t *base =
-        memory_map(was_mapped ? b->base : NULL, b->capacity, capacity);
-
-    if (base != NULL && !was_mapped && b->base != NULL) {
-        memcpy(base, b->base, b->end);
-        free(b->base);
-    }
-    return base;
-}
-
 static bool grow(struct buffer *b, size_t capacity)
 {
+    bool was_mapped = b->capacity >= BUFFER_MAPPED;
     uint8_t *base;
 
     if (capacity >= BUFFER_MAPPED) {
         /* The kernel aligns such a size to large pages. */
         capacity += (0 - capacity) % MEMORY_LARGE_BYTES;
-        base = grow_mapped(b, capacity);
+        base = memory_map(was_mapped ? b->base : NULL, b->capacity, capacity);
     } else {
-        base = realloc(b->base, capacity);
-        memory_prefer_large_pages(base, capacity);
+        base = memory_alloc(capacity);
     }
-    if (base != NULL) {
-        b->base = base;
-        b->capacity = capacity;
+    if (base == NULL) {
+        return false;
     }
-    return base != NULL;
+    if (!was_mapped && b->base != NULL) {
+        memcpy(base, b->base, b->end);
+        memory_free(b->base);
+    }
+    b->base = base;
+    b->capacity = capacity;
+    return true;
 }
 
 /* Apart, so that the usual case of buffer_reserve saves no registers. */

@@ -64,7 +64,7 @@ void request_close(struct core *s)
         request_free(LIST_ITEM(link, struct request, link));
     }
     while ((link = list_pop(&s->requests.free)) != NULL) {
-        free(LIST_ITEM(link, struct request, link));
+        memory_free(LIST_ITEM(link, struct request, link));
     }
 }
 
@@ -94,13 +94,12 @@ static struct request *request_allocate(struct core *s, size_t extra)
     struct request_list *list = &s->requests;
     struct request *r;
     if (extra > REQUEST_EXTRA_BYTES) {
-        r = malloc(sizeof *r + extra);
-        memory_prefer_large_pages(r, extra);
+        r = memory_alloc(sizeof *r + extra);
     } else if (list->n_free > 0) {
         r = LIST_ITEM(list_pop(&list->free), struct request, link);
         list->n_free--;
     } else {
-        r = malloc(sizeof *r + REQUEST_EXTRA_BYTES);
+        r = memory_alloc(sizeof *r + REQUEST_EXTRA_BYTES);
     }
     if (r != NULL) {
         memset(r, 0, sizeof *r);
@@ -113,7 +112,7 @@ static void request_recycle(struct request *r)
 {
     struct request_list *list = &r->core->requests;
     if (!r->reusable || list->n_free + 1 > REQUESTS_KEPT) {
-        free(r);
+        memory_free(r);
         return;
     }
     list_prepend(&list->free, &r->link);

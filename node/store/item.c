@@ -7,7 +7,6 @@
 #include "node/store/head.h"
 #include "node/store/place.h"
 #include "util/err.h"
-#include "util/memory.h"
 #include "util/slab.h"
 
 enum {
@@ -168,9 +167,6 @@ static struct store_item *item_alloc(struct bytes key, size_t value_size,
 
     if (item == NULL) {
         return NULL;
-    }
-    if (size >= MEMORY_LARGE_BYTES) { /* the name of an element */
-        memory_prefer_large_pages(item, size);
     }
     item->refs = 1;
     item->epoch = epoch;

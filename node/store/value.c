@@ -51,13 +51,16 @@ static struct value *value_alloc(size_t size)
     void *memory;
     struct value *v;
 
-    if (posix_memalign(&memory, VALUE_CHUNK, value_space(size)) != 0) {
+    if (size >= MEMORY_LARGE_BYTES) {
+        memory = memory_alloc(value_space(size));
+    } else if (posix_memalign(&memory, VALUE_CHUNK, value_space(size)) != 0) {
         return NULL;
     }
-    memory_prefer_large_pages(memory, size);
     v = memory;
-    v->refs = 1;
-    v->kept = 0;
+    if (v != NULL) {
+        v->refs = 1;
+        v->kept = 0;
+    }
     return v;
 }
 
@@ -87,7 +90,7 @@ void value_unref(struct value *v)
 
     assert(before > 0);
     if (before == 1) {
-        free(v);
+        memory_free(v);
     }
 }
 

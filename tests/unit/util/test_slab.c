@@ -104,7 +104,7 @@ static unsigned long large_page_kib(const void *address)
 
 static void test_slab_large_page_is_split_for_a_trim(void **state)
 {
-    char *chunk = memory_map_aligned();
+    char *chunk = memory_map_aligned(MEMORY_LARGE_BYTES);
 
     (void)state;
     memory_prefer_large_pages(chunk, MEMORY_LARGE_BYTES);
