@@ -705,7 +705,7 @@ static bool handle(struct link *l, uint32_t argc, const struct bytes *argv)
 
     gateway_clients_on(l)->n_silent = 0;
     if (h.kind == LINK_PING) {
-        link_ping(l, &h);
+        link_ping(l, &h, argc > 1 ? argv[1] : bytes_of(""));
         send_index(l, 0);
         return true;
     }

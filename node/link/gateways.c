@@ -45,9 +45,11 @@ static struct bytes update_own_note(struct core *s)
     LIST_FOR_EACH (struct link, l, &s->links->all, link) {
         uint8_t record[RECORD_BYTES] = {0};
         struct byte_writer w = byte_writer(record, sizeof record);
+        uint64_t id =
+            l->stamp.session != 0 ? l->stamp.session : l->idle_session;
 
-        if ((l->stamp.session != 0 || l->has_served) && !l->has_ended) {
-            byte_put_u64(&w, l->stamp.session);
+        if ((id != 0 || l->has_served) && !l->has_ended) {
+            byte_put_u64(&w, id);
             byte_put_u64(&w, core_now_ms(s) - l->carrier->used_ms);
             byte_put(&w, l->carrier->address, strlen(l->carrier->address));
             buffer_append(body, record, sizeof record);

@@ -226,8 +226,11 @@ static void put_options(struct link *l, const struct link_head *h)
     }
 }
 
-void link_ping(struct link *l, const struct link_head *h)
+void link_ping(struct link *l, const struct link_head *h, struct bytes session)
 {
+    struct byte_reader r = byte_reader(session.data, session.size);
+
+    l->idle_session = byte_get_u64(&r);
     put_options(l, h);
     if (l->is_detailed && h->client != 0) {
         link_put(

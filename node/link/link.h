@@ -52,6 +52,7 @@ struct link {
     uint64_t restored_ms;         /* likewise */
     char user[USER_NAME_MAX + 1]; /* of the first login */
     struct stamp stamp;           /* the session and the epoch */
+    uint64_t idle_session;        /* named by the last ping; or 0 */
     struct request *change;       /* of the session, in progress; or NULL */
     uint8_t wanted[STAMP_SLOTS / 8]; /* slots to send after that change */
     uint64_t term;                   /* of the last status */
@@ -97,7 +98,7 @@ bool link_is_trusted(const struct session *carrier);
 /* Call it when a client of the link is a subscriber. */
 void link_note_subscriber(struct link *l);
 /* Handle LINK_PING. */
-void link_ping(struct link *l, const struct link_head *h);
+void link_ping(struct link *l, const struct link_head *h, struct bytes session);
 /* Handle LINK_SESSION. False: the link must end. */
 bool link_change_session(struct link *l, const struct link_head *h,
                          struct bytes slots);

@@ -52,7 +52,9 @@ enum link_up_kind {
     /* Is answered by LINK_STATUS. Flags: LINK_EXTENDED, LINK_DETAILED. Number:
      * 1 plus the term in which all subscribers of the gateway were last on a
      * node; LINK_UNSETTLED: they are on none; 0: it has had none. Detailed:
-     * a client other than 0 asks for LINK_DELAY. */
+     * a client other than 0 asks for LINK_DELAY. Argument, on an active link
+     * that cannot renew the session because no client has logged in: u64
+     * session, for GATEWAY LIST. */
     LINK_PING = 1,
     /* Open a client. Argument: its address. Flags: LINK_RESUMES, LINK_WROTE,
      * LINK_NO_JOB, LINK_RESTORES. Detailed: the number is its age in ms, and a

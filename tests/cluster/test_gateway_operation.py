@@ -143,6 +143,23 @@ class Sessions(unittest.TestCase):
         self.assertEqual([g['id'] for g in self.listed().values()], [live['id']])
         self.assertIn('no such gateway', self.cluster.ctl('gateway end', dead['id'], code=3))
 
+    def test_sessions_idle_gateway_without_a_login_stays_connected(self) -> None:
+        password = self.cluster.dir / 'password'
+        password.write_text('secret')
+        self.cluster = self.enterContext(Cluster(CTL, PROGRAM, 3, '--password-file', password))
+        self.cluster.ctl.words += '--password-file', password
+        gateway = Gateway(self.cluster.start())
+        with Connection(gateway.port) as client:
+            client.call('AUTH', 'secret')
+            client.call('INCR', 'n')
+        session = until(lambda: self.listed().get('connected'))
+        self.cluster.nodes[session['node_id'] - 1].stop()
+        moved = until(lambda: [g for g in self.listed().values() if g['state'] == 'connected' and
+                               g['node_id'] != session['node_id']])
+        self.assertEqual([g['id'] for g in moved], [session['id']])
+        gateway.kill()
+        until(lambda: set(self.listed()) == {'disconnected'})
+
     def test_sessions_end_of_each_listed_id_succeeds_also_for_a_reader(self) -> None:
         Gateway(self.cluster).call('GET', 'n')
 
