@@ -4,6 +4,7 @@
 #include <poll.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <time.h>
@@ -14,14 +15,20 @@
 static uint64_t own_id; /* 0: not in the lines */
 static enum event_level level_max = EVENT_INFO;
 static int log_fd = STDERR_FILENO;
+static bool is_journal;
 static uint64_t n_dropped;  /* lines, since the start; atomic */
 static uint64_t n_reported; /* of them; atomic */
 
 static const char *const level_names[] = {"audit", "error", "warn", "info",
                                           "debug"};
 
+/* The same in the numbers of syslog, for the journal; see sd-daemon(3). */
+static const char level_numbers[] = "53467";
+
 void server_log_open(void)
 {
+    const char *journal = getenv("JOURNAL_STREAM");
+    char own[48];
     struct stat st;
     int fd;
 
@@ -32,9 +39,13 @@ void server_log_open(void)
         close(fd);
     }
     log_fd = STDERR_FILENO;
+    is_journal = false;
     if (fstat(STDERR_FILENO, &st) != 0 || S_ISREG(st.st_mode)) {
         return;
     }
+    snprintf(own, sizeof own, "%llu:%llu", (unsigned long long)st.st_dev,
+             (unsigned long long)st.st_ino);
+    is_journal = journal != NULL && strcmp(journal, own) == 0;
     /* O_NONBLOCK on stderr itself would apply to all processes that share it.
      * A socket cannot be opened again: for it, poll in put suffices. */
     fd = open("/proc/self/fd/2", O_WRONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
@@ -141,17 +152,20 @@ static bool put(const char *text, size_t size)
 
 static bool put_event(enum event_level level, const char *line)
 {
-    char out[SERVER_LOG_LINE_MAX], adapted[SERVER_LOG_LINE_MAX];
+    char out[3 + SERVER_LOG_LINE_MAX], adapted[SERVER_LOG_LINE_MAX];
+    size_t size = is_journal ? 3 : 0;
     struct timespec now;
 
     if (level != EVENT_AUDIT) { /* an audit quotes its clients exactly */
         line = wording_adapt(line, adapted, sizeof adapted);
     }
     clock_gettime(CLOCK_REALTIME, &now);
-    return put(out, server_log_format(out,
-                                      (uint64_t)now.tv_sec * 1000 +
-                                          (uint64_t)now.tv_nsec / 1000000,
-                                      level, own_id, line));
+    snprintf(out, sizeof out, "<%c>", level_numbers[level]);
+    size += server_log_format(out + size,
+                              (uint64_t)now.tv_sec * 1000 +
+                                  (uint64_t)now.tv_nsec / 1000000,
+                              level, own_id, line);
+    return put(out, size);
 }
 
 /* false: lines have been dropped, and the log still takes none. */

@@ -5,6 +5,7 @@
  * Writing never blocks: a line that stderr cannot take at once is dropped, and
  * the event server_log_dropped reports the number of lost lines as soon as one
  * fits. A line is one write, so that lines of several processes do not mix.
+ * If stderr is the journal of systemd, a line begins with its priority, as <4>.
  * Thread: any, after server_log_open and server_log_init. */
 #ifndef NODE_NET_SERVER_LOG_H
 #define NODE_NET_SERVER_LOG_H

@@ -8,7 +8,9 @@
 
 #include <fcntl.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "node/net/server_log.h"
@@ -103,6 +105,36 @@ static void test_server_log_line_dropped_at_full_pipe_is_reported(void **state)
     assert_non_null(strstr(text, "warn last\n"));
 }
 
+/* A program can inherit the variable, but have another stderr. */
+static void test_server_log_only_journal_gets_priorities(void **state)
+{
+    char text[256], stream[48];
+    int stderr_was = dup(STDERR_FILENO);
+    struct stat st;
+    int ends[2];
+
+    (void)state;
+    assert_int_equal(pipe2(ends, O_NONBLOCK), 0);
+    assert_int_equal(fstat(ends[1], &st), 0);
+    dup2(ends[1], STDERR_FILENO);
+    for (unsigned other = 0; other < 2; other++) {
+        snprintf(stream, sizeof stream, "%llu:%llu",
+                 (unsigned long long)st.st_dev,
+                 (unsigned long long)st.st_ino + other);
+        setenv("JOURNAL_STREAM", stream, 1);
+        server_log_open();
+        server_log_event(EVENT_WARN, "event");
+    }
+    read_all(ends[0], text, sizeof text);
+    dup2(stderr_was, STDERR_FILENO);
+    server_log_open();
+    close(stderr_was);
+    close(ends[0]);
+    close(ends[1]);
+    assert_memory_equal(text, "<4>2", 4);
+    assert_non_null(strstr(text, "Z warn event\n2"));
+}
+
 static void test_server_log_level_named_succeeds(void **state)
 {
     (void)state;
@@ -119,6 +151,7 @@ int main(void)
         cmocka_unit_test(test_server_log_line_with_newlines_stays_one_line),
         cmocka_unit_test(test_server_log_quoted_text_has_no_inner_quotes),
         cmocka_unit_test(test_server_log_line_dropped_at_full_pipe_is_reported),
+        cmocka_unit_test(test_server_log_only_journal_gets_priorities),
         cmocka_unit_test(test_server_log_level_named_succeeds),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
