@@ -252,6 +252,13 @@ node_test(releases/names ${CMAKE_CURRENT_SOURCE_DIR}/releases/test_names.py
 set_tests_properties(releases/data cluster/test_command_cost PROPERTIES COST 800)
 set_tests_properties(releases/data PROPERTIES TIMEOUT 1200) # it grows with each release
 
+# It runs in the machine of scripts/machine-check.
+add_executable(machine_workload machine/workload/main.c machine/workload/model.c
+               machine/workload/node.c machine/workload/library.c)
+target_include_directories(machine_workload PRIVATE ${CMAKE_SOURCE_DIR}
+                           ${CMAKE_SOURCE_DIR}/persist)
+target_link_libraries(machine_workload PRIVATE concordkv-persist-static PkgConfig::HIREDIS)
+
 # Two checkers of histories must agree.
 add_test(NAME porcupine
          COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/porcupine/porcupine.sh

@@ -41,6 +41,7 @@ jobs:
             build/stress
             build/redis-suite/*.log
             build/upgrade
+            build/machine/*/*.log
 
   single:
     name: ${{ matrix.name }}

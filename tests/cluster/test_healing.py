@@ -5,7 +5,6 @@ import itertools
 import json
 import os
 import shutil
-import socket
 import subprocess
 import unittest
 
@@ -98,25 +97,6 @@ class Healing(unittest.TestCase):
         node.stop()
         self.restart()
         self.assertFalse((node.dir / 'foreign').exists())
-
-    def test_stop_extends_the_limit_of_systemd_only_to_heal(self):
-        node = self.begin(1)
-        for name in f'{self.cluster.dir}/notify', f'@{self.cluster.dir}':
-            systemd = self.enterContext(socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM))
-            systemd.bind(name.replace('@', '\0'))
-            systemd.setblocking(False)
-            node.stop()
-            for is_damaged in False, True:
-                self.assertRaises(BlockingIOError, systemd.recv, 100)
-                node.start(env={**os.environ, 'NOTIFY_SOCKET': name})
-                self.expect_all()
-                if is_damaged:
-                    base(node).unlink()
-                node.stop()
-            field, us = systemd.recv(100).split(b'=')
-            self.assertEqual((field, int(us) // 60_000_000), (b'EXTEND_TIMEOUT_USEC', 10))
-            node.start()
-            self.expect_all()
 
     def test_stop_saves_a_deleted_log_in_a_delta(self):
         node = self.begin(1)
