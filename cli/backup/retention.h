@@ -5,8 +5,8 @@
  * chain leaves out the longest pause since the chain began. Two kinds of empty
  * files in a chain record the runs while it was the newest:
  *
- *   LAST-RUN    its modification time is that of the last run, even a failed
- * one PAUSE_<ms>  a time between two runs; the highest counts
+ *   LAST-RUN    has the time of the last run, even of a failed one
+ *   PAUSE_<ms>  a time between two runs; the highest counts
  *
  * A chain is renamed before its files are deleted, so an interruption never
  * leaves a partly deleted chain that looks damaged. */
