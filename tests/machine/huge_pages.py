@@ -10,13 +10,17 @@ TOTAL_BYTES = 160_000_000  # more than fits into a node with MemoryMax=256M
 OLD_BYTES, NEW_BYTES = 40000, 3000
 
 
+def data_mib(vm: Machine) -> int:
+    return int(vm.run("redis-cli INFO memory | sed -n 's/^used_memory_dataset://p'")) >> 20
+
+
 def send(vm: Machine, count: int, statement: str, size: int = 1) -> int:
     """Run a statement of awk for each i, with a value v; return the MiB of data afterwards.
     The last writes get -OOM."""
     vm.attempt(f'''awk 'BEGIN {{ for (v = "x"; length(v) < {size};) v = v v
         v = substr(v, 1, {size}); for (i = 0; i < {count}; i++) {statement} }}' |
         redis-cli --pipe --pipe-timeout {WAIT_S} 2>&1 | tail -n 1''')
-    return int(vm.run("redis-cli INFO memory | sed -n 's/^used_memory_dataset://p'")) >> 20
+    return data_mib(vm)
 
 
 def refill(vm: Machine, setting: str) -> None:
@@ -28,8 +32,9 @@ def refill(vm: Machine, setting: str) -> None:
     vm.until('[ "$(redis-cli -x SET large1 <value)" = OK ]')
     vm.run('redis-cli DEL large1')
     full = send(vm, TOTAL_BYTES // OLD_BYTES, 'print "SET old" i, v', OLD_BYTES)
-    left = send(vm, TOTAL_BYTES // OLD_BYTES, 'if (i % 10) print "DEL old" i')
+    send(vm, TOTAL_BYTES // OLD_BYTES, 'if (i % 10) print "DEL old" i')
     vm.run(f'concordctl compact --timeout {WAIT_S}', 'sleep 3')  # the allocator returns pages
+    left = data_mib(vm)  # a snapshot in progress had kept the deleted values
     # Without a mapping that may have huge pages, the kernel makes no scans.
     scans = f'$(cat {THP}/khugepaged/full_scans)'
     status, _ = vm.attempt(f'goal=$(({scans} + 3)); for _ in $(seq 60); do '
