@@ -49,7 +49,8 @@ class Secrets(unittest.TestCase):
         (cls.dir / 'password').write_text(SECRET)
         subprocess.run([CERTIFICATES, cls.dir / 'tls'], check=True, capture_output=True)
         password = '--password-file', cls.dir / 'password'
-        tls = '--tls-cert-file', cls.dir / 'tls/node.crt', '--tls-key-file', cls.dir / 'tls/node.key'
+        tls = ('--tls-cert-file', cls.dir / 'tls/node.crt',
+               '--tls-key-file', cls.dir / 'tls/node.key')
         cls.ctl = Ctl(CTL, '--timeout', WAIT_S, cwd=cls.dir, at=[cls.node], env=LOGIN)
         cls.node.start(*password)
         cls.ctl('wait-healthy')
@@ -105,7 +106,8 @@ class Secrets(unittest.TestCase):
             self.assertNotIn('NOAUTH', self.ctl('info errorstats', at=[server]))
 
     def test_login_works_where_the_probe_is_unknown(self):
-        redis = Redis(self.dir, '--requirepass', SECRET, '--rename-command', 'RESET', '', label='old')
+        redis = Redis(self.dir, '--requirepass', SECRET, '--rename-command', 'RESET', '',
+                      label='old')
         self.enterContext(redis).start().until_logged('Ready to accept')
         self.assertEqual(self.ctl('echo in', at=[redis]), 'in\n')
 
@@ -124,7 +126,8 @@ class Secrets(unittest.TestCase):
 
     def test_history_has_no_password(self):
         lines = (f'"AUTH" {SECRET}', f'CONFIG SET requirepass {SECRET}', f'status -a {SECRET}',
-                 f'acl setuser u ">{SECRET}', f'status -e redis://:{SECRET}@h', 'echo "kept', 'exit')
+                 f'acl setuser u ">{SECRET}', f'status -e redis://:{SECRET}@h', 'echo "kept',
+                 'exit')
         with Terminal('\n'.join([*lines, '']).encode()) as terminal:
             subprocess.run([CTL, '-e', self.node.address], stdin=terminal, stdout=terminal,
                            stderr=terminal, timeout=WAIT_S,
