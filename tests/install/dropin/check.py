@@ -266,8 +266,10 @@ class Sidekiq(unittest.TestCase):
         self.sh('COMPOSE_FILE=docker-compose.yml docker compose up -d redis')
         until(lambda: 'CONCORDKV_ENDPOINTS=kv1:6379' in self.sh('docker compose logs redis'),
               'the service names the variable', LIMIT_S)
-        self.sh('docker compose up -d redis')
+        # A node that starts first can get the address of the service, and so its clients.
+        self.sh('docker compose up -d --no-deps redis')
         self.progress()
+        self.sh(f'docker compose start {leader}')
         self.assertIn('gateway_started', self.sh('docker compose logs redis'))
 
         self.sh('docker compose stop worker')
