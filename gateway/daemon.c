@@ -205,6 +205,7 @@ static int serve(struct daemon *d, struct err_info *info)
     sigemptyset(&none);
     pthread_sigmask(SIG_SETMASK, &none, NULL);
     run_clock_start(uv_hrtime() / 1000000);
+    advise_heap(); /* clients can fill the heap before the first tick */
     uv_prepare_start(&d->flush, flush);
     server_log_event(EVENT_INFO,
                      "gateway_started version=" CONCORDKV_VERSION
