@@ -8,8 +8,6 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-/* A mapping of memory_alloc begins with its size; the data follow here. */
-enum { HEAD_BYTES = 64 };
 /* By default, a process can have 65,530 mappings; this allows a quarter. */
 #define MAPPED_BYTES_MAX (16384ULL * MEMORY_LARGE_BYTES)
 
@@ -33,7 +31,7 @@ static bool has_large_pages(void)
 
 static bool is_mapped(void *data)
 {
-    return (uintptr_t)data % MEMORY_LARGE_BYTES == HEAD_BYTES;
+    return (uintptr_t)data % MEMORY_LARGE_BYTES == MEMORY_HEAD_BYTES;
 }
 
 /* Allocate from the heap, at an address that is_mapped rejects. */
@@ -43,14 +41,15 @@ static void *heap_alloc(size_t size)
 
     if (is_mapped(data)) {
         free(data);
-        return posix_memalign(&data, 2 * HEAD_BYTES, size) == 0 ? data : NULL;
+        return posix_memalign(&data, 2 * MEMORY_HEAD_BYTES, size) == 0 ? data
+                                                                       : NULL;
     }
     return data;
 }
 
 void *memory_alloc(size_t size)
 {
-    size_t *head, total = HEAD_BYTES + size;
+    size_t *head, total = MEMORY_HEAD_BYTES + size;
 
     if (size < MEMORY_LARGE_BYTES || size > MAPPED_BYTES_MAX ||
         memory_mapped_bytes() > MAPPED_BYTES_MAX - size || !has_large_pages()) {
@@ -64,13 +63,13 @@ void *memory_alloc(size_t size)
     memory_prefer_large_pages(head, total);
     *head = total;
     __atomic_add_fetch(&mapped_bytes, total, __ATOMIC_RELAXED);
-    return (char *)head + HEAD_BYTES;
+    return (char *)head + MEMORY_HEAD_BYTES;
 }
 
 void memory_free(void *data)
 {
     if (is_mapped(data)) {
-        size_t *head = (void *)((char *)data - HEAD_BYTES);
+        size_t *head = (void *)((char *)data - MEMORY_HEAD_BYTES);
 
         __atomic_sub_fetch(&mapped_bytes, *head, __ATOMIC_RELAXED);
         memory_unmap(head, *head);

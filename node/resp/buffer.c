@@ -9,8 +9,7 @@
 #include "util/memory.h"
 
 enum {
-    /* From this capacity on, the memory is a mapping that grows without a copy.
-     */
+    /* From this capacity on, a buffer grows without a copy. */
     BUFFER_MAPPED = 9 * 1024 * 1024,
     BUFFER_FIRST = 256, /* first allocation, bytes */
     BUFFER_KEPT = 16384 /* buffer_clear frees a larger allocation */
@@ -48,9 +47,11 @@ static bool grow(struct buffer *b, size_t capacity)
     bool was_mapped = b->capacity >= BUFFER_MAPPED;
     uint8_t *base;
 
+    if (capacity >= MEMORY_LARGE_BYTES) {
+        /* End with a large page: small ones need a fault each. */
+        capacity += (0 - capacity - MEMORY_HEAD_BYTES) % MEMORY_LARGE_BYTES;
+    }
     if (capacity >= BUFFER_MAPPED) {
-        /* The kernel aligns such a size to large pages. */
-        capacity += (0 - capacity) % MEMORY_LARGE_BYTES;
         base = memory_map(was_mapped ? b->base : NULL, b->capacity, capacity);
     } else {
         base = memory_alloc(capacity);
