@@ -193,7 +193,8 @@ static int copy_log(struct backup *b)
 
     rv = rv == 0 ? wal_private_open_copy(w, b->dir, &b->copy, b->info) : rv;
     if (rv == 0) {
-        rv = log_read(w, compact_chain_to(w) + 1, last, on_entry, b, b->info);
+        rv = log_read_entries(w, compact_chain_to(w) + 1, last, on_entry, b,
+                              b->info);
         rv = rv == 0 ? commit_force(b->copy, b->info) : rv;
         wal_private_close(b->copy);
     }

@@ -489,7 +489,7 @@ int commit_append(struct wal_private *w, const struct entry *e,
     }
     if (rv == 0) {
         w->counters.n_appends++;
-        w->counters.write_bytes += e->key.size + e->value.size;
+        w->counters.write_bytes += entry_data_bytes(e);
         if (is_sample) {
             histogram_record(&w->counters.write_ns, wal_now_ns(w) - started);
         }

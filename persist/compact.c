@@ -190,6 +190,7 @@ struct collect {
     size_t bytes_max;
     uint64_t space; /* on the disk */
     uint64_t last;  /* last sequence in the run */
+    uint64_t n_operations;
 };
 
 enum { RUN_FULL = 1 };
@@ -227,10 +228,10 @@ static int on_entry(void *ctx, uint64_t seq, const struct entry *e)
     struct collect *c = ctx;
     int rv;
 
-    if (is_full(c)) {
+    if (seq != c->last && is_full(c)) { /* never within a batch */
         return RUN_FULL;
     }
-    rv = run_add(c->run, seq, e);
+    rv = run_add(c->run, ++c->n_operations, e);
     if (rv == 0) {
         c->last = seq;
         rv = throttle_spend(c->throttle, e->key.size + e->value.size);
@@ -264,14 +265,17 @@ static int step(struct wal_private *w, struct run *run, uint64_t to,
                 struct throttle *throttle, struct err_info *info)
 {
     uint64_t space = compact_space_free(w);
-    struct collect c = {run, throttle, w->compaction.limits.memory_bytes, space,
-                        0};
+    struct collect c = {run,   throttle, w->compaction.limits.memory_bytes,
+                        space, 0,        0};
     int rv;
 
     run_clear(run);
     rv = log_read(w, compact_chain_to(w) + 1, to, on_entry, &c, info);
     if (rv == RUN_FULL) {
         rv = 0;
+    }
+    if (rv == 0 && fills_space(&c)) {
+        run_reduce(run); /* a batch can overwrite its own keys */
     }
     if (rv == 0) {
         rv = write_run(w, run, c.last, throttle, info);

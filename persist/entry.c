@@ -4,8 +4,8 @@
 
 size_t entry_size(const struct entry *e)
 {
-    if (e->kind == ENTRY_NOOP) {
-        return 0;
+    if (e->kind == ENTRY_NOOP || e->kind == ENTRY_BATCH) {
+        return e->value.size;
     }
     return byte_varint_size(e->key.size) + e->key.size + e->value.size;
 }
@@ -17,10 +17,82 @@ void entry_encode(const struct entry *e, void *out)
     if (e->kind == ENTRY_NOOP) {
         return;
     }
-    byte_put_varint(&w, e->key.size);
-    byte_put(&w, e->key.data, e->key.size);
+    if (e->kind != ENTRY_BATCH) {
+        byte_put_varint(&w, e->key.size);
+        byte_put(&w, e->key.data, e->key.size);
+    }
     byte_put(&w, e->value.data, e->value.size);
     assert(!w.failed && w.at == w.end);
+}
+
+size_t entry_size_in_batch(const struct entry *op)
+{
+    return 1 + byte_varint_size(op->value.size) + entry_size(op);
+}
+
+void entry_put_in_batch(struct byte_writer *w, const struct entry *op)
+{
+    byte_put_u8(w, (uint8_t)op->kind);
+    byte_put_varint(w, op->key.size);
+    byte_put_varint(w, op->value.size);
+    byte_put(w, op->key.data, op->key.size);
+    byte_put(w, op->value.data, op->value.size);
+}
+
+/* Returns false, and takes nothing, unless a valid operation is next. */
+static bool take_from_batch(struct bytes *payload, struct entry *op)
+{
+    struct byte_reader r = byte_reader(payload->data, payload->size);
+    uint8_t kind = byte_get_u8(&r);
+    uint64_t key_size = byte_get_varint(&r);
+    uint64_t value_size = byte_get_varint(&r);
+
+    if (r.failed || key_size > byte_left(&r) ||
+        value_size > byte_left(&r) - key_size ||
+        (kind == ENTRY_DEL ? value_size != 0
+                           : kind != ENTRY_SET && kind != ENTRY_MOD)) {
+        return false;
+    }
+    op->kind = (enum entry_kind)kind;
+    op->key = (struct bytes){r.at, (size_t)key_size};
+    op->value = (struct bytes){r.at + key_size, (size_t)value_size};
+    payload->data = op->value.data + op->value.size;
+    payload->size = byte_left(&r) - op->key.size - op->value.size;
+    return true;
+}
+
+bool entry_next(struct entry *rest, struct entry *op)
+{
+    if (rest->kind == ENTRY_BATCH) {
+        return take_from_batch(&rest->value, op);
+    }
+    *op = *rest;
+    rest->kind = ENTRY_NOOP;
+    return op->kind != ENTRY_NOOP;
+}
+
+size_t entry_data_bytes(const struct entry *e)
+{
+    size_t bytes = 0;
+
+    for (struct entry rest = *e, op; entry_next(&rest, &op);) {
+        bytes += op.key.size + op.value.size;
+    }
+    return bytes;
+}
+
+static int decode_batch(struct bytes payload, struct entry *out)
+{
+    struct bytes rest = payload;
+    struct entry op;
+
+    do {
+        if (!take_from_batch(&rest, &op)) {
+            return ERR_CORRUPT;
+        }
+    } while (rest.size > 0);
+    *out = (struct entry){ENTRY_BATCH, {NULL, 0}, payload};
+    return 0;
 }
 
 int entry_decode(uint8_t kind, const void *data, size_t size, struct entry *out)
@@ -36,6 +108,8 @@ int entry_decode(uint8_t kind, const void *data, size_t size, struct entry *out)
         }
         *out = e;
         return 0;
+    case ENTRY_BATCH:
+        return decode_batch((struct bytes){data, size}, out);
     case ENTRY_SET:
     case ENTRY_DEL:
     case ENTRY_MOD:

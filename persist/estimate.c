@@ -1,6 +1,7 @@
 /* Estimates how many entries after the chain are superseded by later ones:
  * their number minus the number of distinct keys that they set (distinct.h). So
- * a deletion counts as superseded, because a base drops it.
+ * a deletion counts as superseded, because a base drops it. Each operation of a
+ * batch counts as an entry.
  *
  * Keys are counted in `recent` as they are appended. A compaction moves that
  * count into `older` when it starts, so that it remains valid during the
@@ -29,15 +30,16 @@ void estimate_init(struct estimate *e, const struct snapshot_manifest *chain)
 
 void estimate_append(struct estimate *e, const struct entry *entry)
 {
-    if (entry->kind != ENTRY_NOOP) {
-        e->recent_bytes += entry->key.size + entry->value.size;
+    uint64_t n = 0;
+
+    for (struct entry rest = *entry, op; entry_next(&rest, &op); n++) {
+        e->recent_bytes += op.key.size + op.value.size;
         live_update(&e->live,
-                    entry->kind == ENTRY_DEL
-                        ? checksum(entry->key.data, entry->key.size, 0)
-                        : distinct_add(&e->recent, entry->key),
-                    entry->kind != ENTRY_DEL,
-                    entry->key.size + entry->value.size);
+                    op.kind == ENTRY_DEL ? checksum(op.key.data, op.key.size, 0)
+                                         : distinct_add(&e->recent, op.key),
+                    op.kind != ENTRY_DEL, op.key.size + op.value.size);
     }
+    e->n_recent_extra += n > 0 ? n - 1 : 0;
 }
 
 void estimate_cut(struct estimate *e)
@@ -46,6 +48,8 @@ void estimate_cut(struct estimate *e)
     distinct_clear(&e->recent);
     e->older_bytes += e->recent_bytes;
     e->recent_bytes = 0;
+    e->n_older_extra += e->n_recent_extra;
+    e->n_recent_extra = 0;
 }
 
 void estimate_follow_chain(struct wal_private *w)
@@ -63,6 +67,7 @@ void estimate_covered(struct wal_private *w, bool success)
         e->counted_seq = e->covered_seq;
         distinct_clear(&e->older);
         e->older_bytes = 0;
+        e->n_older_extra = 0;
         e->lacks_entries = false;
     }
     /* The chain's sample lacks the later entries. But it can be more exact,
@@ -107,13 +112,14 @@ double estimate_superseded(struct wal_private *w, uint64_t *n_entries)
     struct distinct older;
     struct distinct recent;
     uint64_t last;
-    uint64_t n, n_counted;
+    uint64_t n, n_counted, n_extra;
     double share;
 
     pthread_mutex_lock(&w->lock);
     last = raftlog_last_index(w->log);
-    n = last > e->covered_seq ? last - e->covered_seq : 0;
-    n_counted = n == 0 ? 0 : last - e->counted_seq;
+    n_extra = e->n_older_extra + e->n_recent_extra;
+    n = last > e->covered_seq ? last - e->covered_seq + n_extra : 0;
+    n_counted = n == 0 ? 0 : last - e->counted_seq + n_extra;
     older = e->older;
     recent = e->recent;
     pthread_mutex_unlock(&w->lock);

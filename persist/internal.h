@@ -10,7 +10,7 @@
  *   visit.c         struct visit      calls during callbacks
  *
  * open.c creates and closes the handle. log_read.c reads entries in pieces,
- * recover.c replays them, wal.c is the API.
+ * recover.c replays them, wal.c and append.c are the API.
  *
  * Lock order:
  *   compaction.lock  the chain of base and deltas; held during a compaction and
@@ -135,6 +135,8 @@ struct estimate {
     struct live live;                   /* after the last entry */
     bool lacks_entries;                 /* `live` has missed some */
     uint64_t older_bytes, recent_bytes; /* of keys and values */
+    /* Operations of batches, less the one that each sequence stands for. */
+    uint64_t n_older_extra, n_recent_extra;
     uint64_t n_base_records, n_delta_records;
 };
 
@@ -228,6 +230,9 @@ struct wal_private {
     uint64_t options[WAL_OPTION_END]; /* atomic; option.c */
     bool is_chosen[WAL_OPTION_END];   /* atomic; set by the program */
     bool was_short;                   /* persist_stats_t.log_was_short */
+
+    pthread_mutex_t identity_lock; /* never held with another lock */
+    bool has_batches;              /* as in the identity; see append.c */
 
     pthread_mutex_t lock;
     struct raftlog *log;
@@ -374,14 +379,22 @@ uint64_t wal_log_bytes(struct wal_private *w);
 
 /* ---- log_read.c ---- */
 /* Visit the entries first..last in order. The caller does not hold `lock`. A
- * non-zero return of cb stops and is returned. */
+ * non-zero return of cb stops and is returned. cb gets each operation of a
+ * batch, all with the same sequence. */
 typedef int (*log_read_cb)(void *ctx, uint64_t seq, const struct entry *e);
 int log_read(struct wal_private *w, uint64_t first, uint64_t last,
              log_read_cb cb, void *ctx, struct err_info *info);
+/* The same, but a batch is visited once, as an entry of its own kind. */
+int log_read_entries(struct wal_private *w, uint64_t first, uint64_t last,
+                     log_read_cb cb, void *ctx, struct err_info *info);
 
 /* ---- recover.c ---- */
 typedef int (*recover_cb)(void *ctx, uint8_t op, const char *key,
                           const char *value);
+typedef int (*recover_bytes_cb)(void *ctx, const wal_op_t *op);
+int recover_replay_bytes(struct wal_private *w, recover_bytes_cb cb, void *ctx,
+                         struct err_info *info);
+/* Errors: also ERR_INVALID, a key or value has a zero byte. */
 int recover_replay(struct wal_private *w, recover_cb cb, void *ctx,
                    struct err_info *info);
 

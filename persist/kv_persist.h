@@ -16,7 +16,8 @@
  * pointer where one is needed gives EINVAL. After a failed write or sync (EIO)
  * a handle refuses every call: destroy it and open the directory again.
  *
- * Strings are NUL-terminated; the limits are 65,536 bytes for a key and 128 MiB
+ * Strings are NUL-terminated; wal_append_batch and wal_recover_bytes work with
+ * any bytes. The limits are 65,536 bytes for a key and 128 MiB
  * for a value (EMSGSIZE). Arguments are borrowed for the call. Memory that a
  * callback returns must come from malloc; the library frees it.
  *
@@ -95,21 +96,44 @@ void wal_destroy(wal_t *wal);
  * later calls may succeed; EIO. */
 int wal_append(wal_t *wal, uint8_t op, const char *key, const char *value);
 
+/* An operation whose key and value are any bytes. */
+typedef struct {
+    uint8_t op;
+    const void *key;
+    size_t key_size;
+    const void *value; /* DEL has none */
+    size_t value_size;
+} wal_op_t;
+
+/* Append n operations in order, all or none: no crash or error leaves a part of
+ * them. Key or value may be NULL if its size is 0; n 0 appends nothing.
+ * A batch is one append, with one sequence number. It has at most 1,000,000
+ * operations, and 256 MiB of keys and values (EMSGSIZE). After the first batch,
+ * releases before 1.2 cannot open the directory (ENOTSUP).
+ * errno: as for wal_append. */
+int wal_append_batch(wal_t *wal, const wal_op_t *ops, size_t n);
+
 /* Replay everything appended so far: first the compacted files (each key once,
  * as WAL_OP_SET, by key), then the later entries in order. apply must ignore a
  * DEL of a missing key. Key and value are borrowed by apply; value is NULL for
  * DEL. If apply returns non-zero, the replay stops with ECANCELED.
  * After wal_init, the store must be empty, because compaction drops deletions.
- * errno: EBADMSG, EIO, ENOMEM, ECANCELED. */
+ * errno: EINVAL a key or value has a zero byte; EBADMSG; EIO; ENOMEM;
+ * ECANCELED. */
 int wal_recover(wal_t *wal, void *engine,
                 int (*apply)(void *engine, uint8_t op, const char *key,
                              const char *value));
 
+/* The same for keys and values of any bytes. Both are aligned as by malloc, and
+ * followed by a zero byte that their size does not count. */
+int wal_recover_bytes(wal_t *wal, void *engine,
+                      int (*apply)(void *engine, const wal_op_t *op));
+
 /* Make everything appended so far durable. */
 int wal_force_sync(wal_t *wal);
 
-/* The sequence number of the last operation, and of the last durable one; 0:
- * none. Operations are counted from 1, across restarts. */
+/* The sequence number of the last append, and of the last durable one; 0:
+ * none. Appends are counted from 1, across restarts. */
 uint64_t wal_last_seq(wal_t *wal);
 uint64_t wal_durable_seq(wal_t *wal);
 

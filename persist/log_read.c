@@ -102,8 +102,8 @@ static int visit(const struct piece *p, uint64_t first, log_read_cb cb,
     return 0;
 }
 
-int log_read(struct wal_private *w, uint64_t first, uint64_t last,
-             log_read_cb cb, void *ctx, struct err_info *info)
+int log_read_entries(struct wal_private *w, uint64_t first, uint64_t last,
+                     log_read_cb cb, void *ctx, struct err_info *info)
 {
     struct piece p;
     int rv = 0;
@@ -131,4 +131,30 @@ int log_read(struct wal_private *w, uint64_t first, uint64_t last,
     }
     close_piece(&p);
     return rv;
+}
+
+struct reader {
+    log_read_cb cb;
+    void *ctx;
+};
+
+static int on_entry(void *reader, uint64_t seq, const struct entry *e)
+{
+    const struct reader *r = reader;
+    int rv = 0;
+
+    if (e->kind != ENTRY_BATCH) {
+        return r->cb(r->ctx, seq, e);
+    }
+    for (struct entry rest = *e, op; rv == 0 && entry_next(&rest, &op);) {
+        rv = r->cb(r->ctx, seq, &op);
+    }
+    return rv;
+}
+
+int log_read(struct wal_private *w, uint64_t first, uint64_t last,
+             log_read_cb cb, void *ctx, struct err_info *info)
+{
+    return log_read_entries(w, first, last, on_entry, &(struct reader){cb, ctx},
+                            info);
 }

@@ -100,6 +100,7 @@ static int open_identity(struct wal_private *w, struct err_info *info)
     }
     if (rv == 0) {
         memcpy(w->cluster_id, id->cluster_id, sizeof w->cluster_id);
+        w->has_batches = id->has_batches;
     }
     free(id);
     return rv;
@@ -281,6 +282,7 @@ static struct wal_private *handle_new(const wal_t *shown, char *dir, bool sync,
     if (sync) {
         w->options[WAL_OPTION_SYNC_POLICY] = WAL_SYNC_ALWAYS;
     }
+    pthread_mutex_init(&w->identity_lock, NULL);
     pthread_mutex_init(&w->lock, NULL);
     commit_init(&w->commit);
     service_init(&w->service);
@@ -295,6 +297,7 @@ static void handle_free(struct wal_private *w)
     service_close(&w->service);
     commit_close(&w->commit);
     pthread_mutex_destroy(&w->lock);
+    pthread_mutex_destroy(&w->identity_lock);
     file_close(w->dir_lock);
     file_close(w->dir_pin);
     free(w->snapshot_dir);

@@ -22,7 +22,7 @@ struct text {
 
 struct replay {
     struct wal_private *w;
-    recover_cb cb;
+    recover_bytes_cb cb;
     void *ctx;
     struct text key;
     struct text value;
@@ -52,10 +52,10 @@ static int give(struct replay *r, uint8_t op, struct bytes key,
     if (rv != 0) {
         return rv;
     }
-    return r->cb(r->ctx, op, r->key.data,
-                 op == WAL_OP_DEL ? NULL : r->value.data) == 0
-               ? 0
-               : ERR_STOPPED;
+    wal_op_t given = {op, r->key.data, key.size,
+                      op == WAL_OP_DEL ? NULL : r->value.data, value.size};
+
+    return r->cb(r->ctx, &given) == 0 ? 0 : ERR_STOPPED;
 }
 
 static int on_record(void *ctx, const struct snapshot_record *record)
@@ -101,6 +101,7 @@ static int on_entry(void *ctx, uint64_t seq, const struct entry *e)
         return give(ctx, WAL_OP_MOD, e->key, e->value);
     case ENTRY_DEL:
         return give(ctx, WAL_OP_DEL, e->key, e->value);
+    case ENTRY_BATCH: /* log_read gives its operations */
     case ENTRY_NOOP:
         break;
     }
@@ -117,8 +118,8 @@ static void end_replay(void *replay)
     free(r->files);
 }
 
-int recover_replay(struct wal_private *w, recover_cb cb, void *ctx,
-                   struct err_info *info)
+int recover_replay_bytes(struct wal_private *w, recover_bytes_cb cb, void *ctx,
+                         struct err_info *info)
 {
     struct replay r;
     uint64_t last;
@@ -147,4 +148,38 @@ int recover_replay(struct wal_private *w, recover_cb cb, void *ctx,
         (void)err_set(info, rv, "out of memory");
     }
     return rv;
+}
+
+/* ---- as strings -----------------------------------------------------------*/
+
+struct strings {
+    recover_cb cb;
+    void *ctx;
+    const char *cut; /* the part of an operation that has a zero byte */
+};
+
+static int on_strings(void *strings, const wal_op_t *op)
+{
+    struct strings *s = strings;
+
+    if (strlen(op->key) != op->key_size) {
+        s->cut = "key";
+    } else if (op->value != NULL && strlen(op->value) != op->value_size) {
+        s->cut = "value";
+    }
+    return s->cut != NULL ? -1 : s->cb(s->ctx, op->op, op->key, op->value);
+}
+
+int recover_replay(struct wal_private *w, recover_cb cb, void *ctx,
+                   struct err_info *info)
+{
+    struct strings s = {cb, ctx, NULL};
+    int rv = recover_replay_bytes(w, on_strings, &s, info);
+
+    return s.cut == NULL
+               ? rv
+               : err_set(info, ERR_INVALID,
+                         "a %s in %s has a zero byte, which would end its "
+                         "string: call wal_recover_bytes instead",
+                         s.cut, w->dir);
 }

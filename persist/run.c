@@ -11,7 +11,7 @@ struct run_item {
     const uint8_t *key; /* the value follows it */
     uint32_t key_size;
     uint32_t value_size;
-    uint64_t seq;
+    uint64_t order;
     uint8_t kind;
 };
 
@@ -66,7 +66,7 @@ static uint8_t *take(struct run *r, size_t size)
     return chunk->data + chunk->used - size;
 }
 
-int run_add(struct run *r, uint64_t seq, const struct entry *e)
+int run_add(struct run *r, uint64_t order, const struct entry *e)
 {
     size_t size = e->key.size + e->value.size;
     struct run_item *item;
@@ -92,7 +92,7 @@ int run_add(struct run *r, uint64_t seq, const struct entry *e)
     item->key = data;
     item->key_size = (uint32_t)e->key.size;
     item->value_size = (uint32_t)e->value.size;
-    item->seq = seq;
+    item->order = order;
     item->kind = (uint8_t)e->kind;
     /* Sorting may copy the items. */
     r->bytes += size + 2 * sizeof *item;
@@ -114,7 +114,7 @@ static int compare_keys(const struct run_item *a, const struct run_item *b)
     return bytes_compare(x, y);
 }
 
-static int by_key_and_seq(const void *a, const void *b)
+static int by_key_and_order(const void *a, const void *b)
 {
     const struct run_item *x = a;
     const struct run_item *y = b;
@@ -123,7 +123,7 @@ static int by_key_and_seq(const void *a, const void *b)
     if (order != 0) {
         return order;
     }
-    return x->seq < y->seq ? -1 : x->seq > y->seq;
+    return x->order < y->order ? -1 : x->order > y->order;
 }
 
 void run_reduce(struct run *r)
@@ -131,7 +131,7 @@ void run_reduce(struct run *r)
     size_t n_kept = 0;
 
     if (r->n > 1) {
-        qsort(r->items, r->n, sizeof *r->items, by_key_and_seq);
+        qsort(r->items, r->n, sizeof *r->items, by_key_and_order);
     }
     for (size_t i = 0; i < r->n; i++) {
         const struct run_item *item = &r->items[i];

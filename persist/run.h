@@ -26,9 +26,9 @@ struct run {
 void run_init(struct run *r);
 void run_close(struct run *r);
 void run_clear(struct run *r);
-/* Copy one operation into the run; a no-op entry is ignored. Errors:
- * ERR_NOMEM. */
-int run_add(struct run *r, uint64_t seq, const struct entry *e);
+/* Copy one operation into the run; a no-op entry is ignored. Of the operations
+ * of a key, that with the highest `order` counts. Errors: ERR_NOMEM. */
+int run_add(struct run *r, uint64_t order, const struct entry *e);
 /* Sort the run and drop superseded operations. Their memory stays in use. */
 void run_reduce(struct run *r);
 /* Return the maximum size of this run's file. */

@@ -7,9 +7,6 @@
 #include "persist/compact.h"
 #include "persist/error.h"
 
-/* Other threads can take the space that an append has made. */
-enum { SPACE_TRIES = 4 };
-
 /* Incremented in the child by each fork. A child has the memory of the handles
  * that its parent opened, but not their threads, so it cannot use them.
  * Atomic. */
@@ -127,57 +124,6 @@ void wal_destroy(wal_t *wal)
     }
 }
 
-static int check_operation(uint8_t op, const char *key, const char *value,
-                           struct entry *e)
-{
-    static const enum entry_kind kinds[] = {ENTRY_SET, ENTRY_DEL, ENTRY_MOD};
-
-    if (op < WAL_OP_SET || op > WAL_OP_MOD) {
-        return error_say(ERR_INVALID, "unknown operation %d", op);
-    }
-    if (key == NULL) {
-        return error_say(ERR_INVALID, "the key is NULL");
-    }
-    if (value == NULL && op != WAL_OP_DEL) {
-        return error_say(ERR_INVALID, "the value is NULL");
-    }
-    memset(e, 0, sizeof *e);
-    e->kind = kinds[op - WAL_OP_SET];
-    e->key.data = (const uint8_t *)key;
-    e->key.size = strlen(key);
-    if (op != WAL_OP_DEL) {
-        e->value.data = (const uint8_t *)value;
-        e->value.size = strlen(value);
-    }
-    if (e->key.size > WAL_KEY_MAX || e->value.size > WAL_VALUE_MAX) {
-        return error_say(ERR_TOOBIG,
-                         "the key has %zu bytes and the value %zu; the limits "
-                         "are %d and %d",
-                         e->key.size, e->value.size, WAL_KEY_MAX,
-                         WAL_VALUE_MAX);
-    }
-    return 0;
-}
-
-int wal_append(wal_t *wal, uint8_t op, const char *key, const char *value)
-{
-    struct wal_private *w = wal_inside(wal);
-    struct err_info info;
-    struct entry e;
-    int rv;
-
-    if (w == NULL || check_operation(op, key, value, &e) != 0) {
-        return -1;
-    }
-    compact_catch_up(w);
-    rv = commit_append(w, &e, &info);
-    for (int i = 0;
-         i < SPACE_TRIES && rv == ERR_NOSPACE && compact_make_space(w); i++) {
-        rv = commit_append(w, &e, &info);
-    }
-    return rv == 0 ? 0 : error_return(rv, &info);
-}
-
 int wal_recover(wal_t *wal, void *engine,
                 int (*apply)(void *engine, uint8_t op, const char *key,
                              const char *value))
@@ -192,6 +138,22 @@ int wal_recover(wal_t *wal, void *engine,
         return error_say(ERR_INVALID, "the callback is NULL");
     }
     return wal_return(w->dir, recover_replay(w, apply, engine, &info), &info);
+}
+
+int wal_recover_bytes(wal_t *wal, void *engine,
+                      int (*apply)(void *engine, const wal_op_t *op))
+{
+    struct wal_private *w = wal_inside(wal);
+    struct err_info info = {0, ""};
+
+    if (w == NULL) {
+        return -1;
+    }
+    if (apply == NULL) {
+        return error_say(ERR_INVALID, "the callback is NULL");
+    }
+    return wal_return(w->dir, recover_replay_bytes(w, apply, engine, &info),
+                      &info);
 }
 
 int wal_force_sync(wal_t *wal)

@@ -12,6 +12,8 @@
 #include "util/byte.h"
 #include "util/checksum.h"
 
+enum { VERSION_PLAIN = 1, VERSION_HISTORY = 2, VERSION_BATCHES = 3 };
+
 static const uint8_t identity_magic[8] = {'C', 'K', 'V', 'I',
                                           'D', 'E', 'N', '\n'};
 
@@ -44,7 +46,9 @@ void identity_encode(const struct identity *id, uint8_t *out, size_t *size)
     size_t n = strnlen(id->membership, IDENTITY_MEMBERSHIP_MAX - 1);
     memset(out, 0, IDENTITY_FIXED_SIZE);
     byte_put(&w, identity_magic, sizeof identity_magic);
-    byte_put_u32(&w, id->history.name != 0 ? IDENTITY_VERSION : 1);
+    byte_put_u32(&w, id->history.name != 0 ? VERSION_HISTORY
+                     : id->has_batches     ? VERSION_BATCHES
+                                           : VERSION_PLAIN);
     byte_put_u32(&w, (uint32_t)n);
     byte_put(&w, id->cluster_id, sizeof id->cluster_id);
     byte_put_u64(&w, id->node_id);
@@ -67,10 +71,10 @@ int identity_decode(const void *data, size_t size, struct identity *out)
     uint64_t node_id;
     uint32_t n;
     struct identity_history history = {0};
-    int rv = checksum_open(data, size, identity_magic, 1, 0, &r);
-    bool has_history = rv == ERR_VERSION;
-    if (has_history) {
-        rv = checksum_open(data, size, identity_magic, IDENTITY_VERSION, 0, &r);
+    uint32_t version = 0;
+    int rv = ERR_VERSION;
+    while (rv == ERR_VERSION && version < IDENTITY_VERSION) {
+        rv = checksum_open(data, size, identity_magic, ++version, 0, &r);
     }
     if (rv != 0) {
         return rv;
@@ -80,7 +84,7 @@ int identity_decode(const void *data, size_t size, struct identity *out)
     node_id = byte_get_u64(&r);
     instance_id = byte_get(&r, IDENTITY_INSTANCE_ID_SIZE);
     membership = byte_get(&r, n);
-    if (has_history) {
+    if (version == VERSION_HISTORY) {
         get_history(&r, &history);
     }
     if (r.failed || byte_left(&r) != 0 || n >= IDENTITY_MEMBERSHIP_MAX ||
@@ -93,6 +97,7 @@ int identity_decode(const void *data, size_t size, struct identity *out)
     memcpy(out->instance_id, instance_id, sizeof out->instance_id);
     memcpy(out->membership, membership, n);
     out->history = history;
+    out->has_batches = version == VERSION_BATCHES;
     return 0;
 }
 

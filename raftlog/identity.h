@@ -7,7 +7,8 @@
  * cluster id 16 | u64 node id | instance id 16 | membership | history |
  * u64 XXH3-64 of everything before
  * history: u64 name | u64 restored_ms | u32 flags | u32 n | n * u64 founder
- * An identity without a name has no history, and is written as version 1. */
+ * An identity without a name has no history, and is written as version 1.
+ * Version 3 has the layout of version 1, and means has_batches. */
 #ifndef RAFTLOG_IDENTITY_H
 #define RAFTLOG_IDENTITY_H
 
@@ -19,7 +20,7 @@
 #include "util/file.h"
 
 enum {
-    IDENTITY_VERSION = 2,
+    IDENTITY_VERSION = 3,
     IDENTITY_CLUSTER_ID_SIZE = 16,
     IDENTITY_INSTANCE_ID_SIZE = 16,
     IDENTITY_MEMBERSHIP_MAX = 64 * 1024,
@@ -57,6 +58,9 @@ struct identity {
     /* The members at the first start, in the caller's format. */
     char membership[IDENTITY_MEMBERSHIP_MAX];
     struct identity_history history; /* with it, cluster_id may be zeros */
+    /* Only in the embedded library, which has no history: the directory may
+     * hold batches, and zero bytes in keys and values. */
+    bool has_batches;
 };
 
 /* out has IDENTITY_SIZE_MAX bytes, of which *size are used. */

@@ -34,6 +34,8 @@ static const char *operation_name(enum entry_kind kind)
         return "DEL";
     case ENTRY_MOD:
         return "MOD";
+    case ENTRY_BATCH:
+        return "BATCH";
     case ENTRY_NOOP:
         return "NOOP";
     }
@@ -226,6 +228,26 @@ static void print_operation(FILE *out, const struct entry *o)
     }
 }
 
+/* BATCH SET "a" "1"; DEL "b"; ... (100 operations) */
+static void print_appended(FILE *out, const struct entry *e)
+{
+    unsigned n = 0;
+    if (e->kind != ENTRY_BATCH) {
+        print_operation(out, e);
+        return;
+    }
+    fputs(operation_name(e->kind), out);
+    for (struct entry rest = *e, op; entry_next(&rest, &op); n++) {
+        if (n < SHOW_COMMANDS_MAX) {
+            fputs(n == 0 ? " " : "; ", out);
+            print_operation(out, &op);
+        }
+    }
+    if (n > SHOW_COMMANDS_MAX) {
+        fprintf(out, "; ... (%u operations)", n);
+    }
+}
+
 /* An entry of another program or version: print its first bytes. */
 static void print_unknown(FILE *out, const struct raftlog_entry *e)
 {
@@ -248,7 +270,7 @@ void inspect_entry_print(FILE *out, const struct inspect_row *row)
     if (row->has_proposal) {
         print_proposal(out, &row->proposal);
     } else if (entry_decode(e->kind, e->data, e->size, &o) == 0) {
-        print_operation(out, &o);
+        print_appended(out, &o);
     } else {
         print_unknown(out, e);
     }
@@ -343,6 +365,22 @@ static void json_operation(struct json_writer *w, const struct entry *o)
     }
 }
 
+static void json_appended(struct json_writer *w, const struct entry *e)
+{
+    if (e->kind != ENTRY_BATCH) {
+        json_operation(w, e);
+        return;
+    }
+    json_text(w, "operation", operation_name(e->kind));
+    json_open(w, "operations", '[');
+    for (struct entry rest = *e, op; entry_next(&rest, &op);) {
+        json_open(w, NULL, '{');
+        json_operation(w, &op);
+        json_close(w, '}');
+    }
+    json_close(w, ']');
+}
+
 void inspect_entry_json(struct json_writer *w, const struct inspect_row *row)
 {
     const struct raftlog_entry *e = row->entry;
@@ -353,7 +391,7 @@ void inspect_entry_json(struct json_writer *w, const struct inspect_row *row)
     if (row->has_proposal) {
         json_proposal(w, &row->proposal);
     } else if (entry_decode(e->kind, e->data, e->size, &o) == 0) {
-        json_operation(w, &o);
+        json_appended(w, &o);
     } else {
         char hex[2 * SHOW_PREFIX_BYTES + 1];
         size_t n = e->size < SHOW_PREFIX_BYTES ? e->size : SHOW_PREFIX_BYTES;

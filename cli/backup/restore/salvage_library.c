@@ -143,18 +143,20 @@ int salvage_library_apply_file(struct store *store, const char *folder,
 int salvage_library_apply_entry(struct state *s, const struct raftlog_entry *e,
                                 struct err_info *info)
 {
-    struct entry op;
+    struct entry rest, op;
+    int rv = 0;
     s->index++;
     s->term = e->term;
-    if (entry_decode(e->kind, e->data, e->size, &op) != 0) {
+    if (entry_decode(e->kind, e->data, e->size, &rest) != 0) {
         return err_set(info, ERR_CORRUPT,
                        "entry %" PRIu64 " was not written by the library",
                        s->index);
     }
-    return op.kind == ENTRY_NOOP
-               ? 0
-               : change(s->store, op.key,
-                        op.kind == ENTRY_DEL ? NULL : &op.value, info);
+    while (rv == 0 && entry_next(&rest, &op)) {
+        rv = change(s->store, op.key, op.kind == ENTRY_DEL ? NULL : &op.value,
+                    info);
+    }
+    return rv;
 }
 
 uint64_t salvage_library_count(const struct state *s)
@@ -181,9 +183,34 @@ static int write_item(struct snapshot_writer *writer, struct store *store,
                                                        store_item_value(tail));
 }
 
-static int write_chain(const char *dir, const uint8_t *id,
+static bool has_zero(struct bytes b)
+{
+    return b.size > 0 && memchr(b.data, 0, b.size) != NULL;
+}
+
+/* A release before 1.2 would cut a key or value short at a zero byte. The old
+ * identity, which would say whether there can be one, may be lost. */
+static int choose_version(const char *folder, const char *name,
+                          struct identity *id, struct err_info *info)
+{
+    struct snapshot_reader *reader = NULL;
+    struct snapshot_record r;
+    char path[FILE_PATH_MAX];
+    (void)file_path(path, folder, name);
+    int rv = snapshot_reader_open(path, &reader, info);
+    while (rv == 0 && !id->has_batches &&
+           (rv = snapshot_reader_next(reader, &r, info)) == 1) {
+        id->has_batches = has_zero(r.key) || has_zero(r.value);
+        rv = 0;
+    }
+    snapshot_reader_close(reader);
+    return rv;
+}
+
+static int write_chain(const char *dir, struct identity *identity,
                        const struct state *s, struct err_info *info)
 {
+    const uint8_t *id = identity->cluster_id;
     struct snapshot_meta meta = {.to = s->index, .to_term = s->term};
     struct snapshot_manifest old, next;
     char folder[FILE_PATH_MAX];
@@ -197,7 +224,9 @@ static int write_chain(const char *dir, const uint8_t *id,
     next.n_files = 1;
     rv = new_node_write_base(folder, &meta, s->store, write_item, next.files,
                              info);
-    return rv == 0 ? snapshot_chain_adopt(folder, &old, &next, info) : rv;
+    rv = rv == 0 ? snapshot_chain_adopt(folder, &old, &next, info) : rv;
+    return rv == 0 ? choose_version(folder, next.files[0].name, identity, info)
+                   : rv;
 }
 
 /* Sequence numbers will be used again. The new id keeps old files from being
@@ -213,7 +242,7 @@ int salvage_library_write(const char *dir, const struct state *s,
     }
     memcpy(id.instance_id, id.cluster_id, sizeof id.instance_id);
     memcpy(node.cluster_id, id.cluster_id, sizeof node.cluster_id);
-    int rv = write_chain(dir, id.cluster_id, s, info);
+    int rv = write_chain(dir, &id, s, info);
     rv = rv == 0 ? new_node_write_log(dir, &node, s, info) : rv;
     return rv == 0 ? identity_write(dir, &id, info) : rv;
 }

@@ -110,7 +110,7 @@ static void test_identity_with_any_damage_is_rejected(void **state)
     assert_int_equal(file_replace(path, data, size), 0);
     assert_int_equal(open_identity(x), ERR_CORRUPT);
     assert_non_null(strstr(x->info.message, "damaged"));
-    data[8] = 3; /* not only the version differs */
+    data[8] = IDENTITY_VERSION + 1; /* not only the version differs */
     assert_int_equal(file_replace(path, data, size), 0);
     assert_int_equal(open_identity(x), ERR_VERSION);
     free(data);
