@@ -540,7 +540,9 @@ static void stop_due(void *ctx, uint64_t lifetime, uint64_t unused)
     struct sim_node *n = ctx;
 
     (void)unused;
-    if (n->lifetime == lifetime && !n->paused) {
+    if (n->lifetime == lifetime && n->paused) { /* it leaves when it resumes */
+        sim_clock_after(&n->sim->clock, 200000, stop_due, n, lifetime, 0);
+    } else if (n->lifetime == lifetime) {
         sim_node_stop(n);
         if (!n->sim->faults.active && !n->keeps_faults) {
             (void)sim_node_start(n);
