@@ -9,7 +9,8 @@
 
 #include "util/number.h"
 
-enum { VOLUME_KIB_MIN = 10 * 1024 };
+/* The least sizes that the manual allows: for a node, and if nodes share it. */
+enum { VOLUME_KIB_MIN = 10 * 1024, SHARED_KIB_MIN = 50 * 1024 };
 
 enum layout { LAYOUT_EQUAL, LAYOUT_UNEQUAL, LAYOUT_SHARED, LAYOUT_QUOTA };
 
@@ -62,7 +63,9 @@ static void size_volumes(struct story *p, uint64_t kib)
 
     p->volume_kib = kib;
     if (p->layout == LAYOUT_SHARED) {
-        step_at(p, "volume", 1, p->n_nodes * kib);
+        kib = number_max(p->n_nodes * kib, SHARED_KIB_MIN);
+        p->volume_kib = kib / p->n_nodes;
+        step_at(p, "volume", 1, kib);
         return;
     }
     for (unsigned id = 1; id <= p->n_nodes; id++) {
