@@ -36,7 +36,17 @@ static void find_node_faults(struct verdict *v, const struct cluster_node *node,
     char name[ENDPOINT_TEXT_MAX];
 
     endpoint_format(name, &node->endpoint);
-    if (cluster_node_refuses(node)) {
+    if (node->is_loading) {
+        FAULT(v, node,
+              "node %" PRIu64 " is loading its data; wait until it is ready "
+              "before you stop another node",
+              info->node_id);
+    } else if (cluster_node_is_silent(node)) {
+        FAULT(v, node,
+              "%s; the node hangs or is still loading its data, so see its "
+              "server log",
+              node->error.message);
+    } else if (cluster_node_refuses(node)) {
         FAULT(v, node,
               "%s; the node runs, so give all nodes and concordctl the same "
               "login and TLS settings",

@@ -56,6 +56,12 @@ static void set_id(struct cluster_node *node, const char *cluster_id,
                    cluster_id);
 }
 
+bool cluster_node_is_silent(const struct cluster_node *node)
+{
+    return !node->reachable && node->error.code == ERR_AGAIN &&
+           strstr(node->error.message, "no reply from") != NULL;
+}
+
 static bool is_anonymous(const struct cluster_node *node)
 {
     return !node->reachable && !info_has(&node->info, INFO_node_id);
@@ -118,7 +124,8 @@ static void ask_member(struct cluster_view *view, const char *cluster_id,
     }
     if (node == &view->nodes[view->n_nodes - 1] && !node->reachable) {
         set_id(node, cluster_id, id);
-        if (node->is_up && !cluster_node_refuses(node)) {
+        if (node->is_up && !cluster_node_refuses(node) &&
+            !cluster_node_is_silent(node)) {
             err_add(&node->error, "; the node runs, so add an address that "
                                   "reaches it to --endpoints");
         }
@@ -221,14 +228,28 @@ void cluster_view_find_leader(struct cluster_view *view)
     }
 }
 
-/* A sick node runs, although its replies may be lost. */
-static void find_sick(struct cluster_view *view)
+/* Any node may say so, because a leader of release 1.1 does not. */
+static bool is_seen_loading(const struct cluster_view *view, uint64_t id)
+{
+    for (size_t i = 0; i < view->n_nodes; i++) {
+        const struct info_voter *seen = info_voter(&view->nodes[i].info, id);
+        if (strcmp(seen->state, "loading") == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A sick or loading node runs, although it may not reply. */
+static void find_running(struct cluster_view *view)
 {
     const struct node_info *witness = cluster_view_witness(view);
     for (size_t i = 0; i < view->n_nodes; i++) {
         struct cluster_node *node = &view->nodes[i];
         node->is_up |= !node->reachable &&
                        info_is_sick(info_voter(witness, node->info.node_id));
+        node->is_loading =
+            !node->reachable && is_seen_loading(view, node->info.node_id);
     }
 }
 
@@ -295,7 +316,7 @@ static void ask_all(struct cluster_view *view,
         }
     }
     cluster_view_find_leader(view);
-    find_sick(view);
+    find_running(view);
 }
 
 void cluster_view_ask(struct cluster_view *view,
@@ -538,7 +559,8 @@ static void list_node(struct listing *l, const struct cluster_view *view,
     list_number(l, info, INFO_node_id);
     endpoint_format(address, &node->endpoint);
     list_text(l, node->endpoint.port == 0 ? "" : address);
-    listing_text(l, node->reachable ? info_role_name(info->role)
+    listing_text(l, node->reachable    ? info_role_name(info->role)
+                    : node->is_loading ? "loading"
                     : node->is_up || cluster_node_refuses(node) ? "unreachable"
                                                                 : "down");
     list_number(l, info, INFO_term);

@@ -13,7 +13,8 @@ enum { CLUSTER_NODE_MS = 1000 }; /* usual limit for one node */
 struct cluster_node {
     struct endpoint endpoint;
     bool reachable;
-    bool is_up; /* unreachable, but another node is connected to it */
+    bool is_up;      /* unreachable, but another node is connected to it */
+    bool is_loading; /* unreachable, because it loads its snapshots */
     struct node_info info; /* if unreachable, at most its node_id */
     struct err_info error; /* if unreachable */
 };
@@ -31,6 +32,10 @@ static inline bool cluster_node_refuses(const struct cluster_node *node)
 {
     return !node->reachable && node->error.code == ERR_ACCESS;
 }
+
+/* Whether the node has accepted the connection and sent no reply, as it does
+ * while it loads. */
+bool cluster_node_is_silent(const struct cluster_node *node);
 
 /* Ask all endpoints, and the other members that a reachable node reports. Two
  * endpoints of one node are a single entry, also if it is down. */

@@ -148,6 +148,7 @@ void daemon_status_assess(struct daemon *d, const struct replica_status *st,
         e.is_leader = id == st->leader_id;
         e.keeps_sick_leader = !d->config->replica.replaces_sick_leader;
         e.is_connected = id == st->id || p->connected[i];
+        e.load = replica_load_of(d->replica, id);
         e.diagnosis = replica_diagnosis(d->replica, id);
         if (st->servers[i].role == RAFT_VOTER) {
             condition_add(&p->condition, &e);

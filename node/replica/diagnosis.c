@@ -17,7 +17,7 @@ enum {
     FLAG_BACKLOG = 1,
     FLAG_STALLED = 2,
     FLAG_APPLIES_EASILY = 4,
-    FLAG_STARTING = 8,
+    FLAG_LOADING = 8,
     REPORT_INTERVAL_MS = 1000,
     REPORT_AGE_MS_MAX = 2500,
     /* From a peer whose probe is overdue, and which reports in each round. */
@@ -68,12 +68,12 @@ static bool make_report(struct replica *r, struct diagnosis_report *out)
 
     *f = (struct wire_fitness){
         .can_help = !r->voting.suspended && !r->install.active &&
-                    !snapshots_is_full(r->snapshots),
+                    !replica_is_loading(r) && !snapshots_is_full(r->snapshots),
         .work_us = probe_result_us(&r->probe.work),
         .stall_us = probe_result_us(&r->probe.stall),
         .disk_us = probe_result_us(&r->probe.disk),
         .tolerated_us = handover_tolerated_us(r),
-        .is_starting = r->start.stage == REPLICA_STARTING,
+        .is_loading = replica_is_loading(r),
         .is_stalled = replica_is_leader(r) && replica_is_stalled(r)};
     successor_describe(r, f);
     out->n_links = 0;
@@ -113,7 +113,7 @@ static void send_report(struct replica *r, const struct diagnosis_report *own)
         &w, (uint8_t)((own->fitness.has_backlog ? FLAG_BACKLOG : 0) |
                       (own->fitness.is_stalled ? FLAG_STALLED : 0) |
                       (own->fitness.applies_easily ? FLAG_APPLIES_EASILY : 0) |
-                      (own->fitness.is_starting ? FLAG_STARTING : 0)));
+                      (own->fitness.is_loading ? FLAG_LOADING : 0)));
     m.as.fitness.head = own->fitness;
     for (unsigned i = 0; i < CLUSTER_MEMBERS_MAX; i++) {
         struct wire_frame frame;
@@ -135,7 +135,7 @@ void diagnosis_received(struct replica *r, const struct wire_message *m)
     struct bytes body = m->as.fitness.links;
     struct byte_reader in = byte_reader(body.data, body.size);
     struct diagnosis_report *report;
-    bool was_starting;
+    bool was_loading;
     uint8_t flags;
 
     if (peer == NULL) {
@@ -143,7 +143,7 @@ void diagnosis_received(struct replica *r, const struct wire_message *m)
     }
     report = &peer->report;
     report->heard_ms = number_max(r->probe.awake_ms, 1);
-    was_starting = report->fitness.is_starting;
+    was_loading = report->fitness.is_loading;
     report->fitness = m->as.fitness.head;
     report->n_links =
         (unsigned)number_min(body.size / LINK_BYTES, CLUSTER_MEMBERS_MAX);
@@ -158,8 +158,11 @@ void diagnosis_received(struct replica *r, const struct wire_message *m)
     report->fitness.has_backlog = (flags & FLAG_BACKLOG) != 0;
     report->fitness.is_stalled = (flags & FLAG_STALLED) != 0;
     report->fitness.applies_easily = (flags & FLAG_APPLIES_EASILY) != 0;
-    report->fitness.is_starting = (flags & FLAG_STARTING) != 0;
-    if (was_starting && !report->fitness.is_starting) {
+    report->fitness.is_loading = (flags & FLAG_LOADING) != 0;
+    /* Release 1.1 claims to help while it loads. */
+    report->fitness.can_help &= !report->fitness.is_loading;
+    peer->health.has_loaded = !report->fitness.is_loading;
+    if (was_loading && !report->fitness.is_loading) {
         snapshots_peer_started(r->snapshots, peer->id);
     }
 }
@@ -168,7 +171,7 @@ void diagnosis_received(struct replica *r, const struct wire_message *m)
  * (is_settled) until it reports again. */
 void diagnosis_peer_lost(struct replica *r, struct replica_peer *peer)
 {
-    peer->report.fitness.is_settled = peer->report.fitness.is_starting = false;
+    peer->report.fitness.is_settled = peer->report.fitness.is_loading = false;
     for (unsigned i = 0; i < r->diagnosis.n_voters; i++) {
         if (r->diagnosis.voters[i].id == peer->id) {
             r->diagnosis.voters[i].report.is_settled = false;
@@ -321,7 +324,7 @@ void diagnosis_update(struct replica *r)
     struct diagnosis_report own;
     bool is_overdue = make_report(r, &own);
 
-    if (is_overdue || d->was_overdue || own.fitness.is_starting ||
+    if (is_overdue || d->was_overdue || own.fitness.is_loading ||
         r->probe.awake_ms >= d->reported_ms + REPORT_INTERVAL_MS) {
         d->was_overdue = is_overdue;
         d->reported_ms = r->probe.awake_ms;

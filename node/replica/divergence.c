@@ -159,15 +159,19 @@ enum replica_divergence divergence_state(const struct replica *r)
 /* ---- messages ---- */
 
 /* Choose the checkpoint to compare: the newest that a majority of the voters
- * has reached, not counting this node. If fewer are connected, all of those
- * must have reached it. This node's newest checkpoint would not do, because the
- * others might never have it yet. Neither would that of the slowest voter,
- * which might stay before the entry at which the states differ. */
-static uint64_t common_checkpoint(const struct replica *r)
+ * has reached, not counting this node. If fewer are connected and not loading,
+ * all of those must have reached it. This node's newest checkpoint would not
+ * do, because the others might never have it yet. Neither would that of the
+ * slowest voter, which might stay before the entry at which the states differ.
+ */
+static uint64_t common_checkpoint(struct replica *r)
 {
-    unsigned n_needed =
-        replica_n_voters_connected(r) - replica_is_voter(r, r->options.id);
+    unsigned n_needed = 0;
     uint64_t index = 0;
+    for (unsigned i = 0; i < CLUSTER_MEMBERS_MAX; i++) {
+        n_needed += is_voting_peer(r, &r->peers[i]) &&
+                    replica_load_of(r, r->peers[i].id) != REPLICA_LOADING;
+    }
     n_needed = n_needed < majority(r) ? n_needed : majority(r);
     for (unsigned i = 0; i < CLUSTER_MEMBERS_MAX; i++) {
         uint64_t at = r->peers[i].hashes.applied_index;

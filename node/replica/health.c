@@ -56,7 +56,8 @@ void replica_send_health(struct replica *r, uint64_t id, bool ready)
 {
     bool has_limits = dialect_of(r, id) >= DIALECT_0_8;
     struct wire_message m = {.type = WIRE_HEALTH,
-                             .as.health = {ready, space_bytes(r, has_limits)}};
+                             .as.health = {ready && !replica_is_loading(r),
+                                           space_bytes(r, has_limits)}};
 
     outbound_send_message(r, id, &m);
 }
@@ -93,6 +94,7 @@ void health_received(struct replica *r, const struct wire_message *m)
         peer->health.received_ms = r->io.now_ms(r->io.ctx);
         peer->health.n_ticks = 0;
         peer->health.ready = m->as.health.ready;
+        peer->health.has_loaded |= m->as.health.ready;
         peer->health.full = field < is_small || field == log_has_space;
         peer->health.is_small = field >= is_small && field < log_has_space;
         peer->health.space_bytes = field;
@@ -131,6 +133,24 @@ bool replica_peer_is_ready(struct replica *r, uint64_t id)
 
     return peer != NULL && peer->health.ready &&
            !health_is_silent(r, &peer->health);
+}
+
+/* A release that sends no such reports loads before it connects. */
+enum replica_load replica_load_of(struct replica *r, uint64_t id)
+{
+    const struct replica_peer *peer = replica_find_peer(r, id);
+
+    if (id == r->options.id) {
+        return replica_is_loading(r) ? REPLICA_LOADING : REPLICA_LOADED;
+    }
+    if (peer == NULL || !peer->connected) {
+        return REPLICA_LOAD_UNKNOWN;
+    }
+    if (peer->health.has_loaded || peer->level < LEVEL_7) {
+        return REPLICA_LOADED;
+    }
+    return peer->report.fitness.is_loading ? REPLICA_LOADING
+                                           : REPLICA_LOAD_UNKNOWN;
 }
 
 /* Whether the disk is full, and no compaction frees space in its log. */

@@ -28,6 +28,9 @@ struct health {
     uint64_t n_ticks; /* since then; a pause of this node counts as one */
     bool known;       /* the peer has sent a report */
     bool ready;
+    /* From the last report of diagnosis.h. A learner sends few of those, so
+     * `ready` sets this too. */
+    bool has_loaded;
     bool full;
     /* The bytes that the peer's log can still store; valid only if `full` is
      * set. */

@@ -166,6 +166,7 @@ static int node_adopted(void *ctx, const struct snapshot_meta *meta,
     event.persisted_snapshot.offset = 0;
     event.persisted_snapshot.last = true;
     driver_step(r, &event);
+    diagnosis_report_now(r); /* a learner has no regular reports */
     driver_report_change(r);
     return 0;
 }
@@ -183,6 +184,7 @@ static void node_installed(void *ctx, struct store *store,
     /* Before any read runs: the state may contain writes in flight that come
      * after the read on its connection. */
     r->events.snapshot_installed(r->events.ctx, meta->to, meta->to_term);
+    diagnosis_report_now(r);
     apply_committed(r);
     driver_report_change(r);
 }

@@ -245,7 +245,7 @@ static int check_target(struct replica *r, uint64_t id, struct err_info *info)
         return err_set(info, ERR_AGAIN, "node %llu is not connected",
                        member_number(id));
     }
-    if (peer->report.fitness.is_starting) {
+    if (replica_load_of(r, id) == REPLICA_LOADING) {
         return err_set(info, ERR_AGAIN,
                        "node %llu is loading its data; retry when it is ready",
                        member_number(id));

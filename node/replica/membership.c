@@ -2,12 +2,13 @@
  * the rules that libraft leaves to its driver (LIBRAFT.md, B6, B7):
  *   - an entry of the leader's own term is committed first;
  *   - no change while another is open;
- *   - a server becomes a voter only when its log is as long as the leader's was
- *     an election timeout ago (thesis, 4.2.1);
+ *   - a server becomes a voter only when it has loaded its data, and its log is
+ *     as long as the leader's was an election timeout ago (thesis, 4.2.1);
  *   - a leader does not remove itself;
- *   - a majority of the voters that remain has just appended an entry, the
- *     probe. A connection is not enough: the node may hang or have a full disk.
- *     Nor are all needed: of two lost voters, neither could be removed. */
+ *   - a majority of the voters that remain has loaded its data, and has just
+ *     appended an entry, the probe. A connection is not enough: the node may
+ *     hang or have a full disk. Nor are all needed: of two lost voters, neither
+ *     could be removed. */
 #include "node/replica/state.h"
 
 #include <string.h>
@@ -42,7 +43,8 @@ static bool can_append(struct replica *r, uint64_t id)
         return raftlog_persisted_index(r->log) >= r->membership.probe_index;
     }
     raft_match_index(&r->raft, id, &match);
-    return is_connected(r, id) && match >= r->membership.probe_index;
+    return replica_load_of(r, id) == REPLICA_LOADED &&
+           match >= r->membership.probe_index;
 }
 
 /* Whether a change may start now. */
@@ -175,9 +177,12 @@ static int check_majority(struct replica *r,
     }
     return err_set(info, is_probe_overdue(r) ? ERR_INVALID : ERR_AGAIN,
                    "only %u of the %u voters that would remain can append: "
-                   "node %llu is down, hangs, lags or has a full disk; repair "
-                   "or remove it first",
-                   n_able, n_voters, member_number(unable));
+                   "node %llu %s",
+                   n_able, n_voters, member_number(unable),
+                   replica_load_of(r, unable) == REPLICA_LOADING
+                       ? "is loading its data; retry when it is ready"
+                       : "is down, hangs, lags or has a full disk; repair or "
+                         "remove it first");
 }
 
 /* learner: appended after the edit; NULL: none. */
@@ -335,6 +340,11 @@ int replica_member_promote(struct replica *r, uint64_t id,
             member_number(id), match, (unsigned long long)r->apply.commit,
             is_connected(r, id) ? ""
                                 : ", and is down or cut off from the leader");
+    }
+    if (is_connected(r, id) && replica_load_of(r, id) != REPLICA_LOADED) {
+        return err_set(info, ERR_AGAIN,
+                       "node %llu is loading its data; retry when it is ready",
+                       member_number(id));
     }
     return submit_edit(r, &edit, NULL, info);
 }

@@ -59,8 +59,8 @@ static uint32_t commit_us(const struct sickness_cluster *c, unsigned leader)
                      WORK_FACTOR * (uint64_t)c->voters[leader].work_us);
 }
 
-/* Whether a voter other than `excluded` votes and can store entries. That is
- * assumed without a report, because only the link to this node may be cut. */
+/* Whether a voter other than `excluded` can help. That is assumed without a
+ * report, because only the link to this node may be cut. */
 static bool can_help(const struct sickness_cluster *c, unsigned index,
                      unsigned excluded)
 {

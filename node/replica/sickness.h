@@ -42,7 +42,7 @@ struct sickness_link {
 
 struct sickness_voter {
     bool is_known; /* it has reported recently; else the rest is invalid */
-    bool can_help; /* it votes, and can store entries */
+    bool can_help; /* it votes, can store entries, and is not loading */
     /* How late its loop runs a timer because of its own work, and for other
      * reasons. */
     uint32_t work_us, stall_us;

@@ -133,7 +133,8 @@ struct successor successor_find(struct replica *r, uint64_t index,
         struct successor s;
         raft_index match = 0;
 
-        if (!peer->connected || !replica_is_voter(r, peer->id)) {
+        if (!peer->connected || !replica_is_voter(r, peer->id) ||
+            replica_load_of(r, peer->id) == REPLICA_LOADING) {
             continue;
         }
         (void)raft_match_index(&r->raft, peer->id, &match);
@@ -215,7 +216,8 @@ bool successor_is_faster(struct replica *r, uint64_t index, uint64_t wait_ms,
         for (unsigned k = 0; k < n_fast; k++) {
             n_reached += reaches(r, fast[i], fast[k]);
         }
-        if (fast[i] != r->options.id && n_reached > replica_n_voters(r) / 2) {
+        if (fast[i] != r->options.id && n_reached > replica_n_voters(r) / 2 &&
+            replica_load_of(r, fast[i]) != REPLICA_LOADING) {
             return true;
         }
     }

@@ -74,7 +74,8 @@ int successor_compare(const struct successor *a, const struct successor *b,
                       enum successor_criterion first,
                       enum successor_criterion last);
 /* As leader: the connected voter of the highest rank that has persisted the log
- * through `index`. This node and the voter `except` are left out. */
+ * through `index`. This node, the voter `except` and loading voters are left
+ * out. */
 struct successor successor_find(struct replica *r, uint64_t index,
                                 uint64_t except);
 struct successor successor_self(struct replica *r);

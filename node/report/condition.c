@@ -58,12 +58,15 @@ static enum condition_state state_of(const struct condition_evidence *e)
     if (!e->is_connected || (e->is_silent && !d->is_known)) {
         return CONDITION_ABSENT;
     }
+    if (e->load == REPLICA_LOADING) {
+        return CONDITION_LOADING;
+    }
     if (e->summary != NULL && e->summary->numbers[SUMMARY_log_no_space] != 0) {
         return CONDITION_FULL;
     }
-    /* can_help: the voter votes, and can store entries. */
-    return d->is_known && !d->report.can_help ? CONDITION_RECOVERING
-                                              : CONDITION_HEALTHY;
+    return e->load != REPLICA_LOADED || (d->is_known && !d->report.can_help)
+               ? CONDITION_RECOVERING
+               : CONDITION_HEALTHY;
 }
 
 void condition_add(struct condition *c, const struct condition_evidence *e)
@@ -100,8 +103,8 @@ unsigned condition_failures_tolerated(const struct condition *c)
 
 const char *condition_state_name(enum condition_state state)
 {
-    static const char *const names[] = {"healthy", "sick", "full", "recovering",
-                                        "absent"};
+    static const char *const names[] = {"healthy", "sick",       "full",
+                                        "loading", "recovering", "absent"};
 
     return names[state];
 }

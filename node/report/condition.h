@@ -13,7 +13,8 @@ enum condition_state {
     CONDITION_HEALTHY,
     CONDITION_SICK,
     CONDITION_FULL,       /* its disk */
-    CONDITION_RECOVERING, /* it installs a snapshot, or may not vote */
+    CONDITION_LOADING,    /* its snapshots */
+    CONDITION_RECOVERING, /* it has just connected, or may not vote */
     CONDITION_ABSENT      /* not connected, or silent */
 };
 
@@ -42,6 +43,7 @@ struct condition_evidence {
     bool keeps_sick_leader;        /* --replace-sick-leader no */
     bool is_silent;                /* its last summary is out of date */
     const struct summary *summary; /* NULL: it has sent none */
+    enum replica_load load;
     const struct diagnosis_voter *diagnosis;
 };
 

@@ -84,9 +84,9 @@ static void put_changes(struct report *r, const struct condition *c)
 void info_put_condition(struct report *r, const struct condition *c)
 {
     report_number(r, "raft_voters", c->n_voters, "voters", "Voting members.");
-    report_number(
-        r, "raft_voters_healthy", c->n_healthy, "voters_healthy",
-        "Voters that are connected, not sick, and can store entries.");
+    report_number(r, "raft_voters_healthy", c->n_healthy, "voters_healthy",
+                  "Voters that are connected, not sick or loading, and can "
+                  "store entries.");
     report_number(r, "raft_failures_tolerated", condition_failures_tolerated(c),
                   "failures_tolerated",
                   "Healthy voters in excess of a majority.");

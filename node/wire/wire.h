@@ -133,7 +133,7 @@ struct wire_fitness {
     bool is_settled; /* it has been fit so long that its priority counts */
     uint32_t tolerated_us; /* see handover_tolerated_us */
     /* These follow the links in the body (node/replica/diagnosis.c). */
-    bool has_backlog, is_stalled, applies_easily, is_starting;
+    bool has_backlog, is_stalled, applies_easily, is_loading;
 };
 
 /* A decoded message. Pointers borrow from the received block. */

@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
-"""A restarted node votes and stores entries while it loads its snapshots.
+"""A restarted node votes and stores entries while it loads its snapshots, and counts for
+nothing else.
 Arguments: concordctl, concordkv."""
+import json
 import os
 import signal
 import socket
@@ -75,6 +77,35 @@ class Loading(unittest.TestCase):
         self.assertEqual(until(lambda: self.node.call('MGET', 'old', 'new')), [VALUE, '1'])
         until(lambda: self.node.page('/readyz')[0] == 200, 'the node is ready')
         self.assertNotRegex(self.node.logged(), 'snapshot_installed|feature_level_reached')
+
+    def test_loading_node_counts_for_nothing_else(self):
+        def health():
+            info = self.leader.info()
+            return info['raft_voters_healthy'], info['raft_failures_tolerated']
+
+        self.prepare()
+        ctl, number = self.cluster.ctl, self.node.number
+        loading = f'node {number} is loading its data'
+        until(lambda: health() == ('2', '0'), 'the leader misses the node')
+        self.start_held()
+        until(lambda: self.assertEqual(health(), ('2', '0')) or
+              f'id={number},state=loading' in self.leader.call('INFO', 'replication'),
+              'the leader reports the load')
+        page = json.loads(self.leader.page('/status.json')[2])
+        self.assertEqual(page['members'][number - 1]['condition'], 'loading')
+        calls = [ctl.start(line) for line in ('status', 'doctor', 'wait-healthy --timeout 1s')]
+        alone = ctl.start('status', at=[self.node])
+        self.assertRegex(self.leader.inline(f'CONCORDKV MEMBER REMOVE {self.others[0].number}'),
+                         f'^-ERR .*{loading}')
+        for call in calls:
+            said = ctl.finish(call, code=None)
+            self.assertEqual(said.returncode == 0, call is calls[0])
+            self.assertIn(loading, said.stdout + said.stderr)
+        self.assertIn('still loading its data', ctl.finish(alone, code=None).stderr)
+
+        self.hold.unlink()
+        until(lambda: health() == ('3', '1'), 'the node counts again')
+        ctl('member remove', self.others[0].number)
 
     def test_node_with_the_only_newest_log_leads_after_its_load(self):
         self.prepare()

@@ -215,6 +215,22 @@ static void test_divergence_of_a_frozen_peer_stops_counting(void **state)
     harness_close(&s);
 }
 
+static void test_divergence_checkpoint_ignores_a_loading_voter(void **state)
+{
+    struct wire_message m = harness_message(WIRE_FITNESS);
+    uint8_t flags = 8;
+    (void)state;
+    follow(DIVERGENCE_INTERVAL + 2);
+    answer(2, ask(), 0);
+    assert_int_equal(ask().as.state.hashes[0].index, 0);
+    replica_peer_supports(s.r, 3, LEVEL_7);
+    m.from = 3;
+    m.as.fitness.links = (struct bytes){&flags, 1};
+    diagnosis_received(s.r, &m);
+    assert_int_equal(ask().as.state.hashes[0].index, DIVERGENCE_INTERVAL);
+    harness_close(&s);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -227,6 +243,7 @@ int main(void)
         cmocka_unit_test(test_divergence_ahead_of_the_others_is_reported),
         cmocka_unit_test(test_divergence_question_gets_only_known_hashes),
         cmocka_unit_test(test_divergence_that_is_undecided_sends_no_snapshot),
+        cmocka_unit_test(test_divergence_checkpoint_ignores_a_loading_voter),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

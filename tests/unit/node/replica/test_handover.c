@@ -161,7 +161,7 @@ static void report(uint64_t id)
     uint8_t links[3 * 17 + 1];
     struct byte_writer w = byte_writer(links, sizeof links);
 
-    m.as.health.ready = true;
+    m.as.health.ready = !followers[id].fitness.is_loading;
     m.as.health.space_bytes = followers[id].is_full ? 0 : UINT64_MAX;
     harness_receive(&s, id, &m);
     for (uint64_t to = 1; to <= 3; to++) {
@@ -171,7 +171,8 @@ static void report(uint64_t id)
         byte_put_u32(&w, followers[id].is_cut && to == 5 - id ? SECOND : 0);
         byte_put_u8(&w, 0);
     }
-    byte_put_u8(&w, followers[id].fitness.has_backlog);
+    byte_put_u8(&w, (uint8_t)(followers[id].fitness.has_backlog |
+                              followers[id].fitness.is_loading << 3));
     m = harness_message(WIRE_FITNESS);
     m.from = id;
     m.as.fitness.head = followers[id].fitness;
@@ -628,6 +629,36 @@ static void test_handover_follower_campaigns_after_a_resignation(void **state)
     harness_close(&s);
 }
 
+/* A loading voter would ignore TimeoutNow, while the leader refuses writes. */
+static void test_handover_stop_waits_for_a_voter_that_has_loaded(void **state)
+{
+    (void)state;
+    lead(LEVEL_7);
+    followers[2].fitness.is_loading = followers[3].fitness.is_loading = true;
+    assert_stays(SECOND);
+    replica_drain(s.r, 0);
+    assert_stays(2 * s.options.election_timeout_ms);
+    assert_true(replica_accepts(s.r));
+    followers[3].fitness.is_loading = false;
+    run(SECOND);
+    assert_int_equal(timeout_now_to, 3);
+    harness_close(&s);
+}
+
+/* They report can_help, as release 1.1 does. */
+static void test_handover_slow_leader_stays_while_the_others_load(void **state)
+{
+    (void)state;
+    lead(LEVEL_7);
+    followers[2].fitness.is_loading = followers[3].fitness.is_loading = true;
+    followers[2].trip_ms = followers[3].trip_ms = 30;
+    assert_stays(10 * SECOND);
+    followers[2].fitness.is_loading = followers[3].fitness.is_loading = false;
+    run(MINUTE);
+    assert_announced(HANDOVER_SLOW, SICKNESS_LINK, false);
+    harness_close(&s);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -661,6 +692,8 @@ int main(void)
         cmocka_unit_test(
             test_handover_follower_learns_of_a_stall_from_its_leader),
         cmocka_unit_test(test_handover_follower_campaigns_after_a_resignation),
+        cmocka_unit_test(test_handover_stop_waits_for_a_voter_that_has_loaded),
+        cmocka_unit_test(test_handover_slow_leader_stays_while_the_others_load),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

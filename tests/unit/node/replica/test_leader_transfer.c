@@ -107,6 +107,7 @@ static void test_leader_transfer_to_a_loading_node_is_rejected(void **state)
     (void)state;
     harness_open(&s, 1, 3);
     harness_lead(&s);
+    replica_find_peer(s.r, 2)->level = LEVEL_7;
     m.from = 2;
     m.as.fitness.links = (struct bytes){&flags, 1};
     diagnosis_received(s.r, &m);

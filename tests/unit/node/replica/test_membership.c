@@ -492,6 +492,62 @@ static void test_membership_done_change_needs_a_majority(void **state)
     harness_close(&s);
 }
 
+/* The node returns, has all entries, and has sent no report yet. */
+static void reconnect(uint64_t id)
+{
+    replica_peer(s.r, id, false);
+    replica_peer_supports(s.r, id, LEVEL_7);
+    replica_peer(s.r, id, true);
+    harness_ack(&s, id, replica_term(s.r), raftlog_last_index(s.r->log));
+}
+
+static void report_load(uint64_t id, bool is_loading)
+{
+    struct wire_message m = harness_message(WIRE_FITNESS);
+    uint8_t flags = is_loading ? 8 : 0;
+
+    m.from = id;
+    m.as.fitness.links = (struct bytes){&flags, 1};
+    diagnosis_received(s.r, &m);
+}
+
+static void test_membership_loading_voter_does_not_count(void **state)
+{
+    struct err_info info;
+    (void)state;
+    lead();
+    report_load(3, false); /* of its previous process */
+    reconnect(3);
+    assert_int_equal(replica_member_remove(s.r, 2, &info), ERR_AGAIN);
+    report_load(3, true);
+    assert_int_equal(replica_member_demote(s.r, 2, &info), ERR_AGAIN);
+    assert_int_equal(replica_member_remove(s.r, 2, &info), ERR_AGAIN);
+    assert_non_null(strstr(info.message, "node 3 is loading its data"));
+    report_load(3, false);
+    assert_int_equal(replica_member_remove(s.r, 2, &info), 0);
+    harness_close(&s);
+}
+
+/* A learner sends no report while it loads at a start. */
+static void test_membership_loading_learner_is_not_promoted(void **state)
+{
+    struct wire_message m = harness_message(WIRE_HEALTH);
+    struct err_info info;
+    (void)state;
+    lead();
+    assert_int_equal(replica_member_add(s.r, 4, "node4:1", &info), 0);
+    ack_all();
+    reconnect(4);
+    m.as.health.space_bytes = UINT64_MAX;
+    harness_receive(&s, 4, &m);
+    assert_int_equal(replica_member_promote(s.r, 4, &info), ERR_AGAIN);
+    assert_non_null(strstr(info.message, "node 4 is loading its data"));
+    m.as.health.ready = true;
+    harness_receive(&s, 4, &m);
+    assert_int_equal(replica_member_promote(s.r, 4, &info), 0);
+    harness_close(&s);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -520,6 +576,8 @@ int main(void)
         cmocka_unit_test(test_membership_change_of_a_new_leader_is_rejected),
         cmocka_unit_test(test_membership_truncated_change_is_in_no_snapshot),
         cmocka_unit_test(test_membership_done_change_needs_a_majority),
+        cmocka_unit_test(test_membership_loading_voter_does_not_count),
+        cmocka_unit_test(test_membership_loading_learner_is_not_promoted),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

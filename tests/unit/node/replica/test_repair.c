@@ -407,7 +407,9 @@ static void test_deferred_load_votes_but_campaigns_afterwards(void **state)
     assert_int_equal(replica_applied(s.r), 0);
     replica_find_peer(s.r, LEADER)->level = LEVEL_7;
     harness_advance(&s, 500);
-    assert_true(replica_diagnosis(s.r, s.options.id)->report.is_starting);
+    assert_true(replica_diagnosis(s.r, s.options.id)->report.is_loading);
+    /* So a leader of release 1.1 does not call it healthy either. */
+    assert_false(replica_diagnosis(s.r, s.options.id)->report.can_help);
     harness_clear_sent(&s);
     end_load(REPLICA_STARTED);
     assert_int_equal(harness_count(&s, LEADER, WIRE_FITNESS), 1);

@@ -721,10 +721,10 @@ static void test_snapshots_users_stay_while_one_is_loaded(void **state)
 }
 
 /* Node 3 reports whether it loads its data. Returns the offers that follow. */
-static size_t offers_after_report(bool is_starting)
+static size_t offers_after_report(bool is_loading)
 {
     struct wire_message m = harness_message(WIRE_FITNESS);
-    uint8_t flags = is_starting ? 8 : 0;
+    uint8_t flags = is_loading ? 8 : 0;
 
     m.from = 3;
     m.as.fitness.links = (struct bytes){&flags, 1};

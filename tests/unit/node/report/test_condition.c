@@ -23,6 +23,7 @@ static int setup(void **state)
     summary = (struct summary){0};
     evidence = (struct condition_evidence){.id = 1,
                                            .is_connected = true,
+                                           .load = REPLICA_LOADED,
                                            .summary = &summary,
                                            .diagnosis = &diagnosis};
     return 0;
@@ -43,10 +44,15 @@ static void test_condition_worst_evidence_is_reported(void **state)
     (void)state;
     evidence.is_silent = true; /* but its reports arrive */
     expect("healthy", "none");
+    evidence.load = REPLICA_LOAD_UNKNOWN;
+    expect("recovering", "none");
+    evidence.load = REPLICA_LOADED;
     diagnosis.report.can_help = false;
     expect("recovering", "none");
     summary.numbers[SUMMARY_log_no_space] = 1;
     expect("full", "none");
+    evidence.load = REPLICA_LOADING;
+    expect("loading", "none");
     evidence.is_connected = false;
     expect("absent", "none");
     diagnosis.cause = SICKNESS_LARGE_PACKETS;
