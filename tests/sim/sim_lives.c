@@ -156,12 +156,12 @@ static bool is_kept_voter(const struct sim_node *n)
     return n->life.is_voter && !n->life.is_lost;
 }
 
-/* A node finds damaged snapshots only at the end of its load. */
-static bool is_damaged(const struct sim_node *n)
+/* Nobody knows whether the snapshots of a node are damaged until its load ends.
+ */
+static bool may_be_damaged(const struct sim_node *n)
 {
-    return n->life.is_member &&
-           (n->lossy || n->was_damaged || n->life.lost_power ||
-            (n->began_damaged && sim_node_is_starting(n)));
+    return n->life.is_member && (n->lossy || n->was_damaged ||
+                                 n->life.lost_power || sim_node_is_starting(n));
 }
 
 static unsigned count(const struct sim *sim,
@@ -178,7 +178,7 @@ static unsigned count(const struct sim *sim,
 bool sim_lives_can_spare_voter(const struct sim *sim)
 {
     return count(sim, is_voter) - sim->lives.is_shrinking >= 3 &&
-           count(sim, is_lost) + count(sim, is_damaged) == 0;
+           count(sim, is_lost) + count(sim, may_be_damaged) == 0;
 }
 
 /* Most often the first founder, which knows the oldest configurations. NULL:
@@ -309,6 +309,27 @@ static void interfere(const struct sim_node *n)
     }
 }
 
+/* A number that identifies the load of a start; 0: the node is in none. */
+static uint64_t load_of(const struct sim_node *n)
+{
+    return sim_node_is_starting(n) ? n->lifetime + 1 : 0;
+}
+
+/* loads: load_of each node before the change. */
+static void check_loaded_majority(struct sim *sim, const uint64_t *loads)
+{
+    unsigned n_loading = 0;
+
+    for (unsigned id = 1; id <= sim->options.n_nodes; id++) {
+        const struct sim_node *n = &sim->nodes[id];
+
+        n_loading += is_voter(n) && loads[id] != 0 && loads[id] == load_of(n);
+    }
+    if (!sim->failed && 2 * n_loading >= count(sim, is_voter)) {
+        sim_fail(sim, "a change of the members counts a loading node");
+    }
+}
+
 static void change(struct sim_node *n, enum member_operation operation)
 {
     static const char *const names[] = {"", "add", "promote", "demote",
@@ -317,7 +338,11 @@ static void change(struct sim_node *n, enum member_operation operation)
     struct wait w = wait_begin(sim, names[operation]);
     char address[16];
     const struct member_change c = {operation, n->id, address};
+    uint64_t loads[SIM_NODES_MAX + 1] = {0};
 
+    for (unsigned id = 1; id <= sim->options.n_nodes; id++) {
+        loads[id] = load_of(&sim->nodes[id]);
+    }
     snprintf(address, sizeof address, "n%u:1", n->id);
     sim_trace(sim, "operator: member %s %u", names[operation], n->id);
     sim->lives.is_shrinking = is_voter(n);
@@ -333,6 +358,7 @@ static void change(struct sim_node *n, enum member_operation operation)
     n->life.is_member = operation != MEMBER_REMOVE;
     n->life.is_voter = operation == MEMBER_PROMOTE;
     n->life.is_lost = false;
+    check_loaded_majority(sim, loads);
 }
 
 /* The node may be started before or after the command. */
@@ -361,13 +387,20 @@ static void grow(struct sim *sim)
     }
 }
 
-/* The removed node may keep running. */
+/* The operator may have just restarted a voter. The removed node may keep
+ * running. */
 static void shrink(struct sim *sim)
 {
     struct sim_node *n = pick(sim, is_member);
 
     if (count(sim, is_voter) < 2) {
         return;
+    }
+    if (chance(sim, 500)) {
+        struct sim_node *other = pick(sim, is_voter);
+
+        sim_node_crash(other, false, "restarted");
+        (void)sim_node_start(other);
     }
     if (chance(sim, 300)) {
         change(n, MEMBER_DEMOTE);
@@ -433,7 +466,7 @@ static void await_repairs(struct sim *sim)
 {
     struct wait w = wait_begin(sim, "a repair does not end");
 
-    while (count(sim, is_damaged) > 0 && wait_more(&w)) {
+    while (count(sim, may_be_damaged) > 0 && wait_more(&w)) {
         /* Only a start shows whether a restored bit has done damage. */
         for (unsigned id = 1; id <= sim->options.n_nodes; id++) {
             struct sim_node *n = &sim->nodes[id];
