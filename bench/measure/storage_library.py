@@ -19,6 +19,7 @@ PROGRAM = common.BUILD / 'bench/library_bench'
 STORES = {NOW: 'ConcordKV', 'rocksdb': 'RocksDB', 'leveldb': 'LevelDB'}
 RATES = {f'{sync}, {n} thread{"s" * (n > 1)}': (sync, n)
          for sync in ('synced', 'unsynced') for n in (1, 4, 32)}
+RATES['synced batches of 100, 1 thread'] = ('batches', 1)
 RATE_MS, OVERWRITES, SPACE = 1500, 10, 'compaction'
 SIZES = {'appended': 'keys and values that were appended', 'data': 'compacted files',
          'disk': 'all files after the compaction', 'memory': 'peak resident memory'}
@@ -82,7 +83,7 @@ def tables(r: Results) -> str:
 def text(r: Results) -> str:
     return f'''\
 [The library](EMBEDDING.md) runs next to Debian's RocksDB and LevelDB, all with default options.
-Keys have 12 bytes and values 100.
+Keys have 12 bytes and values 100. Each operation of a batch counts as an append.
 
 **Only the synced rows are alike:** in all three stores, an append returns when it is durable.
 Without sync, the library collects appends in memory and syncs them in batches. The other two pass

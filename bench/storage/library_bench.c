@@ -2,7 +2,7 @@
  * default options, and prints the results as JSON; see
  * bench/measure/storage_library.py.
  *
- *   library_bench STORE DIR synced|unsynced THREADS MILLISECONDS
+ *   library_bench STORE DIR synced|unsynced|batches THREADS MILLISECONDS
  *   library_bench STORE DIR compact KEYS ROUNDS
  *
  * STORE is concordkv, rocksdb or leveldb. The C interfaces of the last two
@@ -20,7 +20,8 @@ enum {
     VALUE_BYTES = 100,
     RELEASE_MS_MAX = 30000,
     THREADS_MAX = 256,
-    APPENDS_PER_CLOCK_READ = 16
+    APPENDS_PER_CLOCK_READ = 16,
+    BATCH_OPS = 100
 };
 
 struct store {
@@ -31,6 +32,7 @@ struct store {
     void *write_options;
     void (*put)(void *db, void *options, const char *key, size_t key_size,
                 const char *value, size_t value_size, char **error);
+    bool batches;    /* the load is synced batches of BATCH_OPS */
     unsigned n_keys; /* of the load `compact` */
     unsigned last_round;
 };
@@ -164,6 +166,74 @@ static void *write_main(void *arg)
     return NULL;
 }
 
+/* One thread's WriteBatch of RocksDB or LevelDB. */
+struct write_batch {
+    void *batch;
+    void (*clear)(void *batch);
+    void (*put)(void *batch, const char *key, size_t key_size,
+                const char *value, size_t value_size);
+    void (*write)(void *db, void *options, void *batch, char **error);
+    void (*destroy)(void *batch);
+};
+
+static void open_batch(const struct store *s, struct write_batch *b)
+{
+    void *(*create)(void);
+
+    find(s, "writebatch_create", (void *)&create);
+    find(s, "writebatch_clear", (void *)&b->clear);
+    find(s, "writebatch_put", (void *)&b->put);
+    find(s, "writebatch_destroy", (void *)&b->destroy);
+    find(s, "write", (void *)&b->write);
+    b->batch = create();
+}
+
+static void append_batch(struct store *s, const struct write_batch *b,
+                         const wal_op_t *ops)
+{
+    char *error = NULL;
+
+    if (b->batch == NULL) {
+        require_wal(wal_append_batch(&s->wal, ops, BATCH_OPS));
+        return;
+    }
+    b->clear(b->batch);
+    for (const wal_op_t *op = ops; op < ops + BATCH_OPS; op++) {
+        b->put(b->batch, op->key, op->key_size, op->value, op->value_size);
+    }
+    b->write(s->db, s->write_options, b->batch, &error);
+    require(error == NULL, error);
+}
+
+/* The same keys and values as in write_main. */
+static void *write_batches_main(void *arg)
+{
+    struct writer *w = arg;
+    char keys[BATCH_OPS][KEY_SIZE], values[BATCH_OPS][VALUE_BYTES + 1];
+    wal_op_t ops[BATCH_OPS];
+    struct write_batch b = {0};
+
+    if (w->store->library != NULL) {
+        open_batch(w->store, &b);
+    }
+    while (now_s() < w->until_s) {
+        for (unsigned i = 0; i < BATCH_OPS; i++) {
+            int size = snprintf(keys[i], KEY_SIZE, "key:%08u",
+                                (unsigned)rand_r(&w->seed) % RATE_KEYS);
+
+            (void)snprintf(values[i], sizeof *values, "%0*" PRIu64, VALUE_BYTES,
+                           w->n_appends++);
+            ops[i] = (wal_op_t){WAL_OP_SET, keys[i], (size_t)size, values[i],
+                                VALUE_BYTES};
+        }
+        append_batch(w->store, &b, ops);
+    }
+    if (b.batch != NULL) {
+        b.destroy(b.batch);
+    }
+    return NULL;
+}
+
 static void measure_rate(struct store *s, unsigned n_threads, unsigned ms)
 {
     struct writer writers[THREADS_MAX];
@@ -177,7 +247,9 @@ static void measure_rate(struct store *s, unsigned n_threads, unsigned ms)
 
         *w = (struct writer){
             .store = s, .until_s = began + ms / 1e3, .seed = i + 1};
-        require(pthread_create(&w->thread, NULL, write_main, w) == 0,
+        require(pthread_create(&w->thread, NULL,
+                               s->batches ? write_batches_main : write_main,
+                               w) == 0,
                 "cannot start a thread");
     }
     for (unsigned i = 0; i < n_threads; i++) {
@@ -187,7 +259,8 @@ static void measure_rate(struct store *s, unsigned n_threads, unsigned ms)
     printf("{\"rate\": %.0f", (double)n / (now_s() - began));
     if (s->library == NULL) {
         require_wal(wal_get_stats(&s->wal, &stats));
-        printf(", \"appends_per_write\": %.2f", stats.batch_entries.mean);
+        printf(", \"appends_per_write\": %.2f",
+               stats.batch_entries.mean * (s->batches ? BATCH_OPS : 1));
     }
     puts("}");
 }
@@ -301,12 +374,14 @@ static unsigned positive(const char *text)
 int main(int argc, char **argv)
 {
     const char *load = argc == 6 ? argv[3] : "";
-    bool sync = strcmp(load, "synced") == 0;
+    bool batches = strcmp(load, "batches") == 0;
+    bool sync = batches || strcmp(load, "synced") == 0;
     bool compacts = strcmp(load, "compact") == 0;
-    struct store s = {0};
+    struct store s = {.batches = batches};
 
     require(sync || compacts || strcmp(load, "unsynced") == 0,
-            "usage: STORE DIR synced|unsynced THREADS MILLISECONDS, or STORE "
+            "usage: STORE DIR synced|unsynced|batches THREADS MILLISECONDS, or "
+            "STORE "
             "DIR compact KEYS ROUNDS");
     s.name = argv[1];
     open_store(&s, argv[2], sync);
