@@ -62,6 +62,16 @@ for program in *.c; do
                 --entries --output json |
                 grep -q '"operation":"SET","key":"user:2","value":"Grace"'
             ;;
+        jobs-*)
+            (cd "$dir/run-$name" && LD_LIBRARY_PATH="$lib" "$dir/src/$name") # replays
+            "$dir/prefix/bin/concordctl" inspect log "$dir/run-$name/jobs" \
+                --entries >"$dir/log"
+            grep -q ' BATCH SET .*; \.\.\. (100 operations)$' "$dir/log"
+            grep -q ' BATCH DEL "[^"]*"; SET "[^"]*" "[^"]*"$' "$dir/log"
+            "$dir/prefix/bin/concordctl" inspect log "$dir/run-$name/jobs" \
+                --entries --output json |
+                grep -q '"operation":"BATCH","operations":\[{"operation":"DEL",'
+            ;;
         compaction-*) "$dir/prefix/bin/concordctl" inspect snapshot \
             "$dir/run-$name/data" | grep -q '^base-.* 100 .* valid$' ;;
         snapshots-*) "$dir/prefix/bin/concordctl" inspect snapshot \
@@ -75,4 +85,4 @@ for std in c99 c11 gnu17; do # the header without a program
         -Werror -I"$dir/prefix/include" -fsyntax-only -
 done
 echo "$n programs compiled and run"
-[ "$n" -ge 10 ]
+[ "$n" -ge 12 ]
