@@ -11,7 +11,7 @@ set_tests_properties(crash/raftlog PROPERTIES LABELS crash TIMEOUT 300)
 add_executable(crash_enumerate enumerate.c crash_states.c log_model.c
                chain_model.c crash_log.c crash_snapshot.c crash_receive.c
                crash_install.c crash_data_dir.c crash_persist.c persist_model.c
-               crash_restore.c crash_follow.c)
+               crash_restore.c crash_follow.c crash_batches.c batch_model.c)
 target_link_libraries(crash_enumerate PRIVATE cli_backup node_daemon sim_disk)
 set(crash_bounds --whole 7 --random 12 --second 128)
 if(CONCORDKV_SANITIZE OR CMAKE_BUILD_TYPE STREQUAL "Coverage")
@@ -31,7 +31,7 @@ if(CONCORDKV_SANITIZE OR CMAKE_BUILD_TYPE STREQUAL "Coverage")
   set(inject_step 4)
 endif()
 add_executable(fault_injection inject.c inject_log.c inject_snapshot.c inject_data_dir.c
-               inject_persist.c persist_model.c)
+               inject_persist.c persist_model.c inject_batches.c batch_model.c)
 target_link_libraries(fault_injection PRIVATE node_daemon persist fault_file fault_alloc
                       fault_call)
 add_test(NAME crash/inject
@@ -50,6 +50,22 @@ add_test(NAME crash/inject/together
          COMMAND fault_injection --step ${together_step} together)
 set_tests_properties(crash/states/together crash/inject/together PROPERTIES
                      LABELS crash TIMEOUT 300)
+
+# The library's batches (batch_model.h), in the same two ways and on real disks.
+add_test(NAME crash/batches/states
+         COMMAND crash_enumerate ${crash_bounds} --every 7 batches)
+add_test(NAME crash/batches/inject
+         COMMAND fault_injection --step ${inject_step} batches)
+add_executable(test_batches test_batches.c batch_model.c persist_model.c
+               ${CMAKE_SOURCE_DIR}/tests/lib/small_disk.c)
+target_link_libraries(test_batches PRIVATE cli_backup power_disk PkgConfig::CMOCKA)
+foreach(mode kill power full_disk salvage)
+  add_test(NAME crash/batches/${mode} COMMAND test_batches ${mode})
+endforeach()
+foreach(name states inject kill power full_disk salvage)
+  set_tests_properties(crash/batches/${name} PROPERTIES LABELS crash TIMEOUT 300
+                       SKIP_RETURN_CODE 77)
+endforeach()
 
 # Damage at each offset (inject_offsets.c), here at every n-th.
 add_executable(inject_offsets inject_offsets.c crash_states.c log_model.c

@@ -26,9 +26,9 @@
 enum { TRACE_MAX = 24, TRACE_SIZE = 96, SECOND_WHOLE = 5, SECOND_RANDOM = 6 };
 
 static const struct crash_workload *const workloads[] = {
-    &crash_log,      &crash_snapshot, &crash_receive,  &crash_install,
-    &crash_data_dir, &crash_persist,  &crash_streams,  &crash_together,
-    &crash_restore,  &crash_follow,   &crash_log_sizes};
+    &crash_log,      &crash_snapshot, &crash_receive,   &crash_install,
+    &crash_data_dir, &crash_persist,  &crash_streams,   &crash_together,
+    &crash_restore,  &crash_follow,   &crash_log_sizes, &crash_batches};
 
 static struct options {
     unsigned n_whole;

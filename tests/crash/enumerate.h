@@ -35,7 +35,7 @@ extern const struct crash_workload crash_snapshot;
 extern const struct crash_workload crash_receive;
 extern const struct crash_workload crash_install;
 extern const struct crash_workload crash_data_dir;
-extern const struct crash_workload crash_persist;
+extern const struct crash_workload crash_persist, crash_batches;
 extern const struct crash_workload crash_streams, crash_together;
 extern const struct crash_workload crash_restore;
 extern const struct crash_workload crash_follow;

@@ -17,10 +17,10 @@
 enum { POINTS_MAX = 20000 };
 
 static const struct inject_case *const cases[] = {
-    &inject_log_new,         &inject_log_old,     &inject_chain_grow,
-    &inject_chain_read,      &inject_receive,     &inject_data_dir,
-    &inject_persist_new,     &inject_persist_old, &inject_persist_streams,
-    &inject_persist_together};
+    &inject_log_new,          &inject_log_old,     &inject_chain_grow,
+    &inject_chain_read,       &inject_receive,     &inject_data_dir,
+    &inject_persist_new,      &inject_persist_old, &inject_persist_streams,
+    &inject_persist_together, &inject_batches};
 
 enum target { TARGET_ALLOC, TARGET_FILE, TARGET_CALL };
 

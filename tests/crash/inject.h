@@ -38,6 +38,7 @@ extern const struct inject_case inject_receive;
 extern const struct inject_case inject_data_dir;
 extern const struct inject_case inject_persist_new;
 extern const struct inject_case inject_persist_old;
+extern const struct inject_case inject_batches;
 extern const struct inject_case inject_persist_streams, inject_persist_together;
 
 void inject_failed(const char *file, int line, const char *condition,

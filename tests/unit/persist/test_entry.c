@@ -67,6 +67,36 @@ static void test_entry_golden_files_are_version_1(void **state)
     check_golden("persist-v1-mark", mark);
 }
 
+static void test_entry_golden_batch_is_version_2(void **state)
+{
+    static const char payload[] = "S\2\3k\0v\0wM\0\0D\1\0d";
+    const struct entry ops[] = {
+        {ENTRY_SET, {(const uint8_t *)"k", 2}, {(const uint8_t *)"v\0w", 3}},
+        {ENTRY_MOD, bytes_of(""), bytes_of("")},
+        {ENTRY_DEL, bytes_of("d"), {NULL, 0}}};
+    uint8_t out[sizeof payload - 1];
+    struct byte_writer w = byte_writer(out, sizeof out);
+    struct entry rest, op;
+    (void)state;
+    assert_int_equal(entry_decode('B', payload, sizeof out, &rest), 0);
+    check_golden("persist-v2-batch", rest);
+    for (size_t i = 0; i < 3; i++) {
+        entry_put_in_batch(&w, &ops[i]);
+        assert_true(entry_next(&rest, &op));
+        assert_int_equal(op.kind, ops[i].kind);
+        assert_int_equal(bytes_compare(op.key, ops[i].key), 0);
+        assert_int_equal(bytes_compare(op.value, ops[i].value), 0);
+    }
+    assert_false(entry_next(&rest, &op));
+    assert_memory_equal(out, payload, sizeof out);
+    for (size_t size = 0; size < sizeof out; size++) {
+        assert_int_equal(entry_decode('B', payload, size, &rest),
+                         size == 8 || size == 11 ? 0 : ERR_CORRUPT);
+    }
+    assert_int_equal(entry_decode('B', "D\1\1kv", 5, &rest), ERR_CORRUPT);
+    assert_int_equal(entry_decode('B', "B\0\0", 3, &rest), ERR_CORRUPT);
+}
+
 static void test_entry_long_key_has_a_longer_size(void **state)
 {
     char key[201];
@@ -129,6 +159,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_entry_layout_is_fixed),
         cmocka_unit_test(test_entry_golden_files_are_version_1),
+        cmocka_unit_test(test_entry_golden_batch_is_version_2),
         cmocka_unit_test(test_entry_long_key_has_a_longer_size),
         cmocka_unit_test(test_entry_damaged_bytes_are_rejected),
         cmocka_unit_test(test_entry_any_bytes_stay_within_bounds),
