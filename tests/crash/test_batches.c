@@ -223,12 +223,15 @@ static void test_batches_salvage_drops_all_of_a_damaged_batch(void **state)
                  compact_now(wal.wal_private, false, &info));
         }
         (void)wal_destroy(&wal);
+        must(verb_verify(&in));
         spoil_value(STAMP);
+        assert_int_equal(verb_verify(&in), EXIT_CODE_REFUSED);
         must(file_path(identity, dir, "identity"));
         must(loses_identity && unlink(identity));
         assert_int_equal(wal_init(&wal, dir, 1), -1);
         assert_int_equal(errno, EBADMSG);
         must(verb_salvage(&in));
+        must(verb_verify(&in));
         m.durable = m.appended = DAMAGED - 1;
         check_directory(&m);
         assert_true(has_new_identity());

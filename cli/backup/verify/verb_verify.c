@@ -7,6 +7,7 @@
 #include "cli/backup/verify/drill.h"
 #include "cli/backup/load/explain.h"
 #include "cli/backup/load/load.h"
+#include "cli/backup/restore/salvage_library.h"
 #include "cli/backup/utc.h"
 #include "cli/backup/verify/verify_log.h"
 #include "cli/inspect/inspect.h"
@@ -152,8 +153,39 @@ static void check_newest_is_complete(struct inspect *inspect, const char *dir)
     }
 }
 
+/* A directory of the embedded library records no state hash, and its entries
+ * are no commands. So only its files are checked. */
+static int verify_library(const struct invocation *in,
+                          const struct identity *id)
+{
+    const char *dir = in->args[0];
+    struct inspect inspect;
+    struct err_info info;
+    struct listing l;
+    if (drill_is_wanted(in)) {
+        return verb_fail(
+            EXIT_CODE_REFUSED,
+            "--endpoints and --max-age need the data of a cluster, "
+            "but %s is a directory of the embedded library",
+            dir);
+    }
+    inspect_open(&inspect, in);
+    inspect.advice = "restore a backup, or run 'concordctl salvage'";
+    if (salvage_library_check(dir, id, &info) != 0) {
+        inspect_problem_report(&inspect.problems, dir, &info);
+    } else if (!verb_wants_json(in)) {
+        printf("%s is an intact directory of the embedded library\n", dir);
+    }
+    if (verb_wants_json(in)) {
+        inspect_begin_listing(&inspect, &l, "states", columns);
+        listing_close(&l);
+    }
+    return inspect_finish(&inspect);
+}
+
 static int verify_node(const struct invocation *in)
 {
+    static struct identity id; /* large */
     const char *dir = in->args[0];
     struct inspect inspect;
     struct err_info info;
@@ -169,6 +201,11 @@ static int verify_node(const struct invocation *in)
     }
     if (state_lock(dir, &lock, &info) != 0) {
         return verb_fail(EXIT_CODE_REFUSED, "%s", info.message);
+    }
+    if (identity_read(dir, &id, NULL) == 0 && salvage_library_owns(&id)) {
+        code = verify_library(in, &id);
+        file_close(lock);
+        return code;
     }
     inspect_open(&inspect, in);
     inspect_begin_listing(&inspect, &l, "states", columns);
