@@ -1,15 +1,16 @@
 /* Implements wal_backup.
  *
- * The call is a visit (visit.h), so the chain, the lists of keys and the
- * entries after the chain stay. The program's snapshot is copied before the end
- * of the log is chosen, so the copy of the log is never older. Files are
- * verified, and entries are appended to a new log.
+ * The call is a visit (visit.h), so the chain and the entries after it stay.
+ * Files are verified, and entries are appended to a new log.
  *
  * Crash: the folder `log` is created first and the identity last. Between the
  * two steps, every release refuses the directory. */
 #include "persist/compact.h"
 
+#include <errno.h>
+
 #include "persist/error.h"
+#include "persist/stream_manifest.h"
 #include "persist/visit.h"
 #include "raftlog/identity.h"
 
@@ -21,9 +22,7 @@ struct backup {
     struct err_info *info;
     char *dir;
     struct snapshot_manifest streams;
-    struct marks marks;
-    struct snapshot_file lists[MARKS_MAX];
-    struct file *sources[MARKS_MAX]; /* of the files being copied */
+    struct file *sources[SNAPSHOT_FILES_MAX]; /* of the files being copied */
     struct identity identity;
     uint8_t piece[PIECE_BYTES];
 };
@@ -71,7 +70,7 @@ static int claim(struct backup *b)
 
 static void close_sources(struct backup *b)
 {
-    for (unsigned i = 0; i < MARKS_MAX; i++) {
+    for (unsigned i = 0; i < SNAPSHOT_FILES_MAX; i++) {
         file_close(b->sources[i]);
         b->sources[i] = NULL;
     }
@@ -89,20 +88,6 @@ static int open_sources(struct backup *b, const char *dir,
         rv = file_open(path, FILE_READ, &b->sources[i]);
     }
     return failed(b, rv, "open", path);
-}
-
-/* Check all records of a list, for which no manifest has a content id. */
-static int verify_list(const char *path, struct err_info *info)
-{
-    struct snapshot_reader *reader = NULL;
-    struct snapshot_record record;
-    int rv = snapshot_reader_open(path, &reader, info);
-
-    while (rv == 0 && (rv = snapshot_reader_next(reader, &record, info)) == 1) {
-        rv = 0;
-    }
-    snapshot_reader_close(reader);
-    return rv;
 }
 
 static int copy_file(struct backup *b, struct file *from, const char *path)
@@ -142,7 +127,7 @@ static int copy_chain(struct backup *b, const char *folder,
 }
 
 /* Open the files of the program's snapshot, which another thread may replace.
- * The marks are read first: a later snapshot cannot have another list. */
+ */
 static int open_streams(struct backup *b)
 {
     const struct snapshot_manifest *s = &b->streams;
@@ -152,25 +137,12 @@ static int open_streams(struct backup *b)
     (void)file_path(dir, b->w->dir, WAL_STREAMS);
     for (int i = 0; rv == ERR_NOTFOUND && i < TRIES; i++) {
         snapshot_manifest_clear(&b->streams);
-        rv = marks_read_lists(b->w, &b->marks, b->info);
-        rv = rv == 0 ? marks_check(b->w, &b->marks, b->info) : rv;
-        rv = rv == 0 ? marks_read_streams(b->w, &b->streams, b->info) : rv;
+        errno = 0;
+        rv = stream_manifest_read(dir, &b->streams, b->info);
+        if (rv == ERR_IO && errno == ENOTDIR) {
+            return 0; /* a file of a program that only uses wal_init */
+        }
         rv = rv == 0 ? open_sources(b, dir, s->files, s->n_files) : rv;
-    }
-    return rv;
-}
-
-static int copy_lists(struct backup *b)
-{
-    char dir[FILE_PATH_MAX], path[FILE_PATH_MAX];
-    unsigned n = marks_lists(&b->marks, b->marks.n, b->lists);
-    int rv = open_sources(b, b->w->snapshot_dir, b->lists, n);
-
-    rv = rv == 0 ? make_folder(b, "snapshots", dir) : rv;
-    for (unsigned i = 0; rv == 0 && i < n; i++) {
-        (void)file_path(path, dir, b->lists[i].name);
-        rv = copy_file(b, b->sources[i], path);
-        rv = rv == 0 ? verify_list(path, b->info) : rv;
     }
     return rv;
 }
@@ -206,9 +178,9 @@ static int copy_all(struct backup *b)
     const struct snapshot_manifest *chain = &b->w->compaction.chain;
     int rv = claim(b);
 
+    rv = rv == 0 ? directory_restrict(b->dir, b->w->dir, b->info) : rv;
     rv = rv == 0 ? open_streams(b) : rv;
     rv = rv == 0 ? copy_chain(b, WAL_STREAMS, &b->streams) : rv;
-    rv = rv == 0 ? copy_lists(b) : rv;
     rv = rv == 0
              ? open_sources(b, b->w->snapshot_dir, chain->files, chain->n_files)
              : rv;

@@ -120,7 +120,7 @@ static void expect_group(struct wal_private *w)
 {
     struct commit *c = &w->commit;
     struct group *g = &c->group;
-    size_t n = c->n_appending[0] + c->n_appending[1];
+    size_t n = c->n_appending;
     uint64_t us = (uint64_t)histogram_mean(&raftlog_latency(w->log)->write_us);
 
     if (g->pause_left > 0) {
@@ -437,21 +437,6 @@ static int report(struct wal_private *w, int code, struct err_info *info)
                          w->dir, err_text(code));
 }
 
-/* On the stack of an append that waits for its sync. Other appends keep `lock`
- * from their entry to their return. */
-struct append_call {
-    struct list_link link;
-    uint64_t after; /* the last sequence when the call began */
-};
-
-uint64_t commit_returned_seq(const struct wal_private *w)
-{
-    const struct append_call *oldest =
-        LIST_ITEM(w->commit.appends.first, struct append_call, link);
-
-    return oldest != NULL ? oldest->after : raftlog_last_index(w->log);
-}
-
 int commit_append(struct wal_private *w, const struct entry *e,
                   struct err_info *info)
 {
@@ -459,18 +444,11 @@ int commit_append(struct wal_private *w, const struct entry *e,
     bool waits = wal_option_get(w, WAL_OPTION_SYNC_POLICY) == WAL_SYNC_ALWAYS;
     uint64_t started = 0;
     uint64_t seq = 0;
-    struct append_call call = {0};
-    unsigned generation;
     bool is_sample;
     int rv;
 
     pthread_mutex_lock(&w->lock);
-    generation = c->generation;
-    c->n_appending[generation]++;
-    if (waits) {
-        call.after = raftlog_last_index(w->log);
-        list_append(&c->appends, &call.link);
-    }
+    c->n_appending++;
     is_sample = waits || w->counters.n_appends % SAMPLE == 0;
     started = is_sample ? wal_now_ns(w) : 0;
     if (waits && c->group.n_expected > 1 && entry_size(e) <= CHUNK_BYTES / 4) {
@@ -494,46 +472,9 @@ int commit_append(struct wal_private *w, const struct entry *e,
             histogram_record(&w->counters.write_ns, wal_now_ns(w) - started);
         }
     }
-    if (waits) {
-        list_remove(&c->appends, &call.link);
-    }
-    c->n_appending[generation]--;
-    if (generation != c->generation && c->n_appending[generation] == 0) {
-        pthread_cond_broadcast(&c->progress);
-    }
+    c->n_appending--;
     pthread_mutex_unlock(&w->lock);
     return report(w, rv, info);
-}
-
-int commit_noop(struct wal_private *w, struct err_info *info)
-{
-    const struct entry e = {ENTRY_NOOP, {NULL, 0}, {NULL, 0}};
-    uint64_t seq;
-    int rv;
-
-    pthread_mutex_lock(&w->lock);
-    rv = raftlog_last_index(w->log) == 0 ? append(w, &e, &seq) : 0;
-    pthread_mutex_unlock(&w->lock);
-    return report(w, rv, info);
-}
-
-/* Two generations are enough: only the holder of compaction.lock starts one,
- * and it waits until the older one is empty. */
-uint64_t commit_wait_returned(struct wal_private *w)
-{
-    struct commit *c = &w->commit;
-    unsigned before;
-    uint64_t last;
-
-    pthread_mutex_lock(&w->lock);
-    last = raftlog_last_index(w->log);
-    before = c->generation;
-    c->generation = !before;
-    while (c->n_appending[before] > 0) {
-        pthread_cond_wait(&c->progress, &w->lock);
-    }
-    pthread_mutex_unlock(&w->lock);
-    return last;
 }
 
 int commit_force(struct wal_private *w, struct err_info *info)

@@ -85,16 +85,6 @@ int compact_begin(struct wal_private *w, uint64_t from, uint64_t to,
     return snapshot_writer_new(w->snapshot_dir, &meta, out, info);
 }
 
-int compact_add(struct wal_private *w, struct snapshot_writer *writer,
-                const struct snapshot_record *record)
-{
-    live_update(&w->compaction.next_live,
-                checksum(record->key.data, record->key.size, 0),
-                record->kind == SNAPSHOT_KEY,
-                record->key.size + record->value.size);
-    return snapshot_writer_add(writer, record);
-}
-
 struct target {
     struct snapshot_writer *writer;
     struct throttle *throttle;
@@ -105,17 +95,12 @@ static int on_record(void *ctx, const struct snapshot_record *record)
 {
     struct target *t = ctx;
     uint64_t bytes = record->key.size + record->value.size;
-    int rv = compact_add(t->throttle->w, t->writer, record);
+    int rv = snapshot_writer_add(t->writer, record);
 
+    live_update(&t->throttle->w->compaction.next_live,
+                checksum(record->key.data, record->key.size, 0),
+                record->kind == SNAPSHOT_KEY, bytes);
     return rv == 0 ? throttle_spend(t->throttle, t->n_passes * bytes) : rv;
-}
-
-void compact_count_written(struct wal_private *w, uint64_t bytes)
-{
-    pthread_mutex_lock(&w->lock);
-    w->counters.compact_written_bytes += bytes;
-    w->counters.writing_bytes += bytes;
-    pthread_mutex_unlock(&w->lock);
 }
 
 static int verify(struct wal_private *w, const struct snapshot_file *file,
@@ -167,6 +152,32 @@ static int adopt(struct wal_private *w, const struct snapshot_file *file,
     return rv;
 }
 
+static int find_key_list(void *found, const char *name)
+{
+    int end = 0;
+
+    (void)sscanf(name, "keys-%*16[0-9a-f].lz4%n", &end);
+    if (end > 0 && name[end] == '\0') {
+        memcpy(found, name, (size_t)end + 1);
+    }
+    return 0;
+}
+
+/* Releases 1.0 and 1.1 listed the keys of each file of the program's snapshot.
+ * Nothing reads these lists. */
+static void delete_key_lists(const struct wal_private *w)
+{
+    for (unsigned i = 0; i <= SNAPSHOT_FILES_MAX; i++) {
+        char name[SNAPSHOT_NAME_MAX] = "", path[FILE_PATH_MAX];
+
+        (void)file_list(w->snapshot_dir, find_key_list, name);
+        if (name[0] == '\0' || file_path(path, w->snapshot_dir, name) != 0 ||
+            file_unlink(path) != 0) {
+            return;
+        }
+    }
+}
+
 int compact_finish(struct wal_private *w, struct snapshot_writer *writer,
                    struct throttle *throttle, struct err_info *info)
 {
@@ -178,7 +189,13 @@ int compact_finish(struct wal_private *w, struct snapshot_writer *writer,
     if (rv != 0) {
         return rv;
     }
-    compact_count_written(w, file.size);
+    pthread_mutex_lock(&w->lock);
+    w->counters.compact_written_bytes += file.size;
+    w->counters.writing_bytes += file.size;
+    pthread_mutex_unlock(&w->lock);
+    if (file.from == 0) {
+        delete_key_lists(w);
+    }
     return throttle_spend(throttle, 2 * file.size);
 }
 
@@ -337,9 +354,8 @@ int compact_merge(struct wal_private *w, unsigned first,
     struct target m = {NULL, throttle, 2};
     uint64_t bytes = merge_bytes(&w->compaction, first);
     uint64_t from = w->compaction.chain.files[first].from;
-    int rv = marks_write_lists(w, throttle, info);
+    int rv = compact_space_take_for_merge(w, bytes, info);
 
-    rv = rv == 0 ? compact_space_take_for_merge(w, bytes, info) : rv;
     rv = rv == 0 ? compact_begin(w, from, compact_chain_to(w), &m.writer, info)
                  : rv;
     if (rv != 0) {
@@ -403,14 +419,7 @@ int compact_range(struct wal_private *w, uint64_t to, struct throttle *throttle,
         rv = merge_if_due(w, throttle, info); /* it was interrupted */
     }
     while (rv == 0 && compact_chain_to(w) < to) {
-        struct marks marks;
-
-        rv = marks_read(w, &marks, info);
-        if (rv == 0) {
-            uint64_t cut = marks_next_cut(&marks, compact_chain_to(w), to);
-
-            rv = step(w, &run, cut, throttle, info);
-        }
+        rv = step(w, &run, to, throttle, info);
         run_clear(&run);
         rv = rv == 0 ? merge_if_due(w, throttle, info) : rv;
         if (rv == 0 && throttle->is_in_append && compact_chain_to(w) < to) {
@@ -418,7 +427,6 @@ int compact_range(struct wal_private *w, uint64_t to, struct throttle *throttle,
         }
     }
     run_close(&run);
-    compact_space_keep(w);
     return rv;
 }
 

@@ -40,16 +40,13 @@ int compact_range(struct wal_private *w, uint64_t to, struct throttle *throttle,
 /* Merge the chain's files from index `first` on into one; 0 gives a base. */
 int compact_merge(struct wal_private *w, unsigned first,
                   struct throttle *throttle, struct err_info *info);
-/* Start, fill and finish a file of the chain. compact_finish verifies the file,
- * adds it to the chain, and removes the files that it covers. It frees the
- * writer, also on failure. */
+/* Start and finish a file of the chain. compact_finish verifies the file, adds
+ * it to the chain, and removes the files that it covers. It frees the writer,
+ * also on failure. */
 int compact_begin(struct wal_private *w, uint64_t from, uint64_t to,
                   struct snapshot_writer **out, struct err_info *info);
-int compact_add(struct wal_private *w, struct snapshot_writer *writer,
-                const struct snapshot_record *record);
 int compact_finish(struct wal_private *w, struct snapshot_writer *writer,
                    struct throttle *throttle, struct err_info *info);
-void compact_count_written(struct wal_private *w, uint64_t bytes);
 /* Record the result of a compaction in the estimate and the statistics. Every
  * estimate_cut is followed by this call. */
 void compact_end(struct wal_private *w, int rv, uint64_t started_ns);

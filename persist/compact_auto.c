@@ -263,6 +263,7 @@ static int compact_all(struct wal_private *w, bool limited, bool is_in_append,
         throttle_start(&throttle, w, limited);
         throttle.is_in_append = is_in_append;
         rv = compact_range(w, to, &throttle, info);
+        compact_space_keep(w);
     }
     compact_end(w, rv, started);
     if (rv != 0 && info->message[0] == '\0') {
@@ -447,16 +448,11 @@ static int compact_due(struct wal_private *w, struct err_info *info)
 static uint64_t check_ms(struct wal_private *w)
 {
     struct err_info info;
-    struct marks marks;
     bool is_due, pauses;
     int rv = 0;
 
     compact_space_follow(w);
     pthread_mutex_lock(&w->compaction.lock);
-    if (__atomic_exchange_n(&w->streams.has_changed, false, __ATOMIC_RELAXED) &&
-        marks_read(w, &marks, &info) == 0) {
-        marks_prune(w, &marks);
-    }
     is_due = compact_is_due(w) || compact_merge_is_due(w);
     pthread_mutex_unlock(&w->compaction.lock);
     if (is_due) {

@@ -1,40 +1,65 @@
-/* Implements manual compaction: the program's own keys and values become the
- * base.
+/* Implements manual compaction.
  *
- * The base covers the operations whose wal_append returned before the call; the
- * call waits for appends in progress. Values are read one by one in key order,
- * so memory holds only the keys.
- *
- * The callbacks may return the results of later operations too. So everything
- * appended until the last value was read is synced before the base replaces the
- * old one. Otherwise a crash could lose some of these operations and keep
- * others.
- *
- * The size of the file is not known in advance, so disk space is checked while
- * it is written. */
+ * It reads the log, like the automatic compaction, so it never changes the
+ * state. The new base is then compared with the program's store, in key order.
+ * A difference counts only if no append was in progress during the call,
+ * because other threads change the log and the store at different times. */
 #include "persist/compact.h"
 
-#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "persist/error.h"
-#include "persist/omitted.h"
+#include "persist/merge.h"
 #include "persist/unwind.h"
 #include "persist/visit.h"
 #include "util/number.h"
 
-enum {
-    /* Disk space is checked in steps of this part of what was written. */
-    STEP_PART = 8,
-    STEP_BYTES_MAX = 1024 * 1024,
-    RECORD_OVERHEAD = 80,
-    UNWRITTEN_BYTES = 256 * 1024 /* maximum that the writer holds in memory */
-};
+/* ---- the compaction -------------------------------------------------------*/
 
-struct keys {
-    char **keys;
-    int n;
+/* Write all entries through `to`, and all files of the chain, into one base. */
+static int compact(struct wal_private *w, uint64_t *to, struct err_info *info)
+{
+    uint64_t started = wal_now_ns(w);
+    struct raftlog_stats log;
+    struct throttle throttle;
+    int rv;
+
+    pthread_mutex_lock(&w->lock);
+    *to = raftlog_last_index(w->log);
+    estimate_cut(&w->estimate);
+    pthread_mutex_unlock(&w->lock);
+    rv = commit_force(w, info);
+    pthread_mutex_lock(&w->lock);
+    raftlog_get_stats(w->log, &log);
+    pthread_mutex_unlock(&w->lock);
+    throttle_start(&throttle, w, false);
+    rv = rv == 0 ? compact_range(w, *to, &throttle, info) : rv;
+    if (rv == 0 && w->compaction.chain.n_files > 1) {
+        rv = compact_merge(w, 0, &throttle, info);
+    }
+    if (rv == 0) {
+        compact_release(w);
+        compact_shrink(w, log.written_bytes);
+    }
+    compact_end(w, rv, started);
+    if (w->compaction.keeps_reserve) {
+        compact_space_keep(w);
+    }
+    return rv;
+}
+
+/* ---- the comparison -------------------------------------------------------*/
+
+struct comparison {
+    void *engine;
+    int (*get_all_keys)(void *engine, char ***keys, int *count);
+    int (*get_value)(void *engine, const char *key, char **value);
+    struct wal_private *w;
+    char **keys; /* of the store, sorted */
+    int n_keys, next;
+    const char *difference; /* the first one, as part of the message */
+    bool is_skipped;        /* for an append, or a zero byte in the log */
 };
 
 static int by_bytes(const void *a, const void *b)
@@ -44,240 +69,135 @@ static int by_bytes(const void *a, const void *b)
     return strcmp(*x, *y); /* by unsigned bytes, like snapshot files */
 }
 
-static void free_keys(void *keys)
+static int list_keys(struct comparison *c)
 {
-    struct keys *k = keys;
+    char **keys = NULL;
+    int n = 0;
 
-    for (int i = 0; k->keys != NULL && i < k->n; i++) {
-        free(k->keys[i]);
+    if (c->get_all_keys(c->engine, &keys, &n) != 0) {
+        return ERR_STOPPED;
     }
-    free(k->keys);
-}
-
-static int callback_failed(struct err_info *info, const char *what)
-{
-    return err_set(info, ERR_STOPPED,
-                   "the callback stopped the compaction: %s; nothing has "
-                   "changed",
-                   what);
-}
-
-static int get_keys(void *engine, int (*get_all_keys)(void *, char ***, int *),
-                    struct keys *k, struct err_info *info)
-{
-    if (get_all_keys(engine, &k->keys, &k->n) != 0) {
-        k->keys = NULL;
-        k->n = 0;
-        return callback_failed(info, "it cannot list the keys");
+    c->keys = keys;
+    if (n < 0 || (n > 0 && keys == NULL)) {
+        return ERR_STOPPED;
     }
-    if (k->n < 0 || (k->n > 0 && k->keys == NULL)) {
-        k->n = 0;
-        return callback_failed(info, "it returned a count without keys");
-    }
-    for (int i = 0; i < k->n; i++) {
-        if (k->keys[i] == NULL) {
-            return callback_failed(info, "it returned a NULL key");
+    c->n_keys = n;
+    for (int i = 0; i < n; i++) {
+        if (keys[i] == NULL) {
+            return ERR_STOPPED;
         }
     }
-    if (k->n > 1) {
-        qsort(k->keys, (size_t)k->n, sizeof *k->keys, by_bytes);
+    if (n > 1) {
+        qsort(keys, (size_t)n, sizeof *keys, by_bytes);
     }
     return 0;
 }
 
-/* The base being written. */
-struct target {
-    struct wal_private *w;
-    struct snapshot_writer *writer;
-    uint64_t bytes; /* of records, uncompressed */
-    uint64_t room;  /* disk space that was checked and not used */
-    bool has_key;
-};
-
-static int take_space(struct target *t, uint64_t bytes, struct err_info *info)
+/* Compare the next key of the store with its value in the log, which is NULL if
+ * the log lacks the key. */
+static int compare_next(struct comparison *c, const struct bytes *logged)
 {
-    bytes += RECORD_OVERHEAD;
-    if (bytes > t->room) {
-        uint64_t step = number_min(t->bytes / STEP_PART, STEP_BYTES_MAX);
-        uint64_t unwritten = number_min(t->bytes, UNWRITTEN_BYTES);
-        int rv = compact_space_take(t->w, unwritten + bytes + step, info);
-        if (rv == ERR_NOSPACE) { /* the rest may fit when it is compressed */
-            step = 0;
-            rv = compact_space_take(t->w, unwritten + bytes, info);
-        }
-        if (rv != 0) {
-            return rv;
-        }
-        t->room = bytes + step;
-    }
-    t->room -= bytes;
-    t->bytes += bytes;
-    return 0;
-}
-
-static int write_key(struct target *t, void *engine,
-                     int (*get_value)(void *, const char *, char **),
-                     const char *key, struct err_info *info)
-{
-    struct snapshot_record record;
+    const char *key = c->keys[c->next];
     char *value = NULL;
-    int rv;
 
-    if (get_value(engine, key, &value) != 0) {
-        return callback_failed(info, "it cannot read a value");
+    while (c->next < c->n_keys && strcmp(c->keys[c->next], key) == 0) {
+        c->next++;
     }
-    if (value == NULL) {
-        return 0; /* deleted since the keys were listed */
+    if (c->get_value(c->engine, key, &value) != 0) {
+        return ERR_STOPPED;
     }
-    t->has_key = true;
-    memset(&record, 0, sizeof record);
-    record.kind = SNAPSHOT_KEY;
-    record.key.data = (const uint8_t *)key;
-    record.key.size = strlen(key);
-    record.value.data = (const uint8_t *)value;
-    record.value.size = strlen(value);
-    rv = take_space(t, record.key.size + record.value.size, info);
-    if (rv == 0) {
-        rv = compact_add(t->w, t->writer, &record);
-        if (rv != 0) {
-            (void)err_set(info, rv, "cannot write a key into a base: %s",
-                          err_text(rv));
-        }
+    if (value == NULL || logged == NULL) {
+        c->difference = value != NULL    ? "has a key that is not in"
+                        : logged != NULL ? "lacks a key of"
+                                         : NULL;
+    } else if (bytes_compare(bytes_of(value), *logged) != 0) {
+        c->difference = "has another value than";
     }
     free(value);
-    return rv;
+    return 0;
 }
 
-static void abort_writer(void *writer)
+static bool has_zero_byte(struct bytes b)
 {
-    snapshot_writer_abort(writer);
+    return b.size > 0 && memchr(b.data, 0, b.size) != NULL;
 }
 
-static int write_keys(struct wal_private *w, uint64_t to, const struct keys *k,
-                      void *engine,
-                      int (*get_value)(void *, const char *, char **),
-                      struct err_info *info)
+static int on_record(void *comparison, const struct snapshot_record *r)
 {
-    struct target t = {.w = w};
-    struct throttle throttle;
-    int rv = take_space(&t, 0, info);
+    struct comparison *c = comparison;
+    int rv = 0;
 
-    rv = rv == 0 ? compact_begin(w, 0, to, &t.writer, info) : rv;
-    if (rv != 0) {
-        return rv;
-    }
-    throttle_start(&throttle, w, false);
-    for (int i = 0; rv == 0 && i < k->n; i++) {
-        if (i == 0 || strcmp(k->keys[i - 1], k->keys[i]) != 0) {
-            UNWIND_WITH(abort_writer, t.writer,
-                        rv =
-                            write_key(&t, engine, get_value, k->keys[i], info));
+    c->is_skipped |= has_zero_byte(r->key) || has_zero_byte(r->value);
+    while (rv == 0 && c->difference == NULL && !c->is_skipped) {
+        int order = c->next < c->n_keys
+                        ? bytes_compare(bytes_of(c->keys[c->next]), r->key)
+                        : 1;
+
+        if (order == 0) {
+            return compare_next(c, &r->value);
+        }
+        if (order < 0) {
+            rv = compare_next(c, NULL);
+        } else {
+            c->difference = "lacks a key of";
         }
     }
-    visit_forbid(w);
-    rv = rv == 0 ? commit_force(w, info) : rv;
-    /* The program may rely on its snapshot, whose keys a replay would delete.
-     */
-    if (rv == 0 && !t.has_key && w->streams.handle != NULL) {
-        rv = omitted_check_empty_base(w, info);
-    }
-    if (rv != 0) {
-        snapshot_writer_abort(t.writer);
-        return rv;
-    }
-    /* The base can show operations through this sequence; see marks.c. */
-    w->compaction.chain.configuration_index = commit_durable_seq(w);
-    return compact_finish(w, t.writer, &throttle, info);
-}
-
-/* Get the last sequence that the base covers. It must be at least 1, so an
- * empty log gets a no-op entry. */
-static int find_end(struct wal_private *w, uint64_t *to, struct err_info *info)
-{
-    int rv = commit_noop(w, info);
-
-    if (rv != 0) {
-        return rv;
-    }
-    pthread_mutex_lock(&w->lock);
-    estimate_cut(&w->estimate);
-    pthread_mutex_unlock(&w->lock);
-    *to = commit_wait_returned(w);
-    return commit_force(w, info);
-}
-
-/* List the keys of the program's snapshot, which the callbacks may lack. */
-static int list_snapshot(struct wal_private *w, uint64_t to,
-                         struct err_info *info)
-{
-    struct throttle throttle;
-    struct marks marks;
-    int rv = marks_read_lists(w, &marks, info);
-    uint64_t needed = rv == 0 ? marks_needed_to(&marks, to) : 0;
-
-    throttle_start(&throttle, w, false);
-    if (needed > compact_chain_to(w)) {
-        rv = compact_range(w, needed, &throttle, info);
-    }
-    return rv == 0 ? marks_write_lists(w, &throttle, info) : rv;
-}
-
-static uint64_t written_bytes(struct wal_private *w)
-{
-    struct raftlog_stats stats;
-
-    pthread_mutex_lock(&w->lock);
-    raftlog_get_stats(w->log, &stats);
-    pthread_mutex_unlock(&w->lock);
-    return stats.written_bytes;
-}
-
-static int compact(struct wal_private *w, void *engine,
-                   int (*get_all_keys)(void *, char ***, int *),
-                   int (*get_value)(void *, const char *, char **),
-                   struct err_info *info)
-{
-    struct keys k = {NULL, 0};
-    uint64_t started = wal_now_ns(w);
-    uint64_t bytes = wal_log_bytes(w);
-    uint64_t to = 0;
-    int rv = find_end(w, &to, info);
-    uint64_t written = written_bytes(w);
-
-    rv = rv == 0 ? list_snapshot(w, to, info) : rv;
-    if (rv == 0) {
-        visit_allow(w);
-        rv = get_keys(engine, get_all_keys, &k, info);
-    }
-    if (rv == 0) {
-        UNWIND_WITH(free_keys, &k,
-                    rv = write_keys(w, to, &k, engine, get_value, info));
-    }
-    free_keys(&k);
-    if (rv == 0) {
-        pthread_mutex_lock(&w->lock);
-        w->counters.compact_read_bytes += bytes;
-        w->counters.reading_bytes += bytes;
-        pthread_mutex_unlock(&w->lock);
-        compact_release(w);
-        compact_shrink(w, written);
-    }
-    if (w->compaction.keeps_reserve) {
-        compact_space_keep(w);
-    }
-    compact_end(w, rv, started);
     return rv;
 }
 
-static void abandon(void *log)
+static bool is_appending(struct wal_private *w, uint64_t after)
 {
-    struct wal_private *w = log;
+    bool is_busy;
 
-    if (w->compaction.keeps_reserve) {
-        compact_space_keep(w);
+    pthread_mutex_lock(&w->lock);
+    is_busy = w->commit.n_appending > 0 || raftlog_last_index(w->log) > after;
+    pthread_mutex_unlock(&w->lock);
+    return is_busy;
+}
+
+/* The chain ends at `to`. */
+static int compare(struct comparison *c, uint64_t to, struct err_info *info)
+{
+    struct wal_private *w = c->w;
+    int rv;
+
+    visit_allow(w);
+    rv = list_keys(c);
+    if (rv == 0 && w->compaction.chain.n_files > 0) {
+        rv = merge_chain(w->snapshot_dir, &w->compaction.chain, 0, on_record, c,
+                         info);
     }
-    compact_end(w, ERR_STOPPED, wal_now_ns(w));
-    visit_host_leave(w);
+    while (rv == 0 && c->difference == NULL && !c->is_skipped &&
+           c->next < c->n_keys) {
+        rv = compare_next(c, NULL);
+    }
+    if (rv == ERR_STOPPED) {
+        return err_set(info, rv,
+                       "a callback cannot list the keys or read a value; the "
+                       "log is compacted and keeps its state");
+    }
+    if (rv == 0 && c->difference != NULL && !c->is_skipped &&
+        !is_appending(w, to)) {
+        return err_set(info, ERR_INVALID,
+                       "the store %s the log in %s, which keeps its state: "
+                       "fill the store by wal_recover at the start, and append "
+                       "every change, also each deletion",
+                       c->difference, w->dir);
+    }
+    return rv;
+}
+
+/* ---- the API --------------------------------------------------------------*/
+
+static void leave(void *comparison)
+{
+    struct comparison *c = comparison;
+
+    for (int i = 0; i < c->n_keys; i++) {
+        free(c->keys[i]);
+    }
+    free(c->keys);
+    visit_host_leave(c->w);
 }
 
 int wal_compact_logs(wal_t *wal, void *engine,
@@ -286,21 +206,28 @@ int wal_compact_logs(wal_t *wal, void *engine,
                      int (*get_value)(void *engine, const char *key,
                                       char **value))
 {
-    struct wal_private *w = wal_inside(wal);
+    struct comparison c = {.engine = engine,
+                           .get_all_keys = get_all_keys,
+                           .get_value = get_value,
+                           .w = wal_inside(wal)};
     struct err_info info = {0, ""};
+    uint64_t to;
     int rv;
 
-    if (w == NULL) {
+    if (c.w == NULL) {
         return -1;
     }
     if (get_all_keys == NULL || get_value == NULL) {
         return error_say(ERR_INVALID, "a callback is NULL");
     }
-    visit_host_enter(w);
-    UNWIND_WITH(abandon, w,
-                rv = compact(w, engine, get_all_keys, get_value, &info));
-    visit_host_leave(w);
-    return error_return(rv, &info);
+    visit_host_enter(c.w);
+    c.is_skipped = is_appending(c.w, UINT64_MAX);
+    rv = compact(c.w, &to, &info);
+    if (rv == 0) {
+        UNWIND_WITH(leave, &c, rv = compare(&c, to, &info));
+    }
+    leave(&c);
+    return wal_return(c.w->dir, rv, &info);
 }
 
 int wal_start_compaction(wal_t *wal, void *engine,

@@ -1,8 +1,10 @@
 #include "persist/directory.h"
 
 #include <errno.h>
+#include <limits.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "util/file.h"
@@ -95,4 +97,59 @@ void directory_name_in(char message[ERR_MESSAGE_MAX])
                       message, (int)n, name, end + 2);
         strcpy(message, named.message);
     }
+}
+
+/* If the path ends with this name, cut the name off. */
+static bool cut_name(char *path, const char *name)
+{
+    char *slash = strrchr(path, '/');
+    bool matches = slash != NULL && strcmp(slash + 1, name) == 0;
+
+    if (matches) {
+        *slash = '\0';
+    }
+    return matches;
+}
+
+static bool has_file(const char *dir, const char *name)
+{
+    char path[FILE_PATH_MAX];
+
+    return file_path(path, dir, name) == 0 && access(path, F_OK) == 0;
+}
+
+int directory_check_unowned(const char *dir, struct err_info *info)
+{
+    char owner[PATH_MAX];
+
+    if (realpath(dir, owner) != NULL &&
+        ((cut_name(owner, "incoming") && has_file(owner, "LOCK")) ||
+         (cut_name(owner, "snapshots") && has_file(owner, "hardstate.0")))) {
+        return err_set(info, ERR_INVALID,
+                       "%s is a folder that the library uses for %s: keep the "
+                       "snapshots in another directory",
+                       dir, owner);
+    }
+    return 0;
+}
+
+int directory_restrict(const char *copy, const char *source,
+                       struct err_info *info)
+{
+    const mode_t group = S_IRGRP | S_IXGRP, shared = S_IRWXG | S_IRWXO;
+    struct stat from, to;
+    int rv = 0;
+
+    if (stat(source, &from) != 0 || stat(copy, &to) != 0) {
+        rv = errno == ENOENT ? 0 : err_from_errno(errno);
+    } else if ((from.st_mode & group) != group &&
+               (to.st_mode & shared & ~from.st_mode) != 0 &&
+               chmod(copy, to.st_mode & (from.st_mode | ~shared)) != 0) {
+        rv = err_from_errno(errno);
+    }
+    return rv == 0 ? 0
+                   : err_set(info, rv,
+                             "cannot give %s the mode of %s: %s; choose a "
+                             "directory that you own",
+                             copy, source, err_text(rv));
 }

@@ -1,4 +1,4 @@
-/* Creates the directories of the C API. */
+/* Creates and checks the directories of the C API. */
 #ifndef PERSIST_DIRECTORY_H
 #define PERSIST_DIRECTORY_H
 
@@ -20,5 +20,13 @@ int directory_pin(char **path, struct file **pin, struct err_info *info);
 /* Replace such paths in a message by the present names, while they are pinned.
  */
 void directory_name_in(char message[ERR_MESSAGE_MAX]);
+
+/* Errors: ERR_INVALID dir is a folder whose files belong to a log, or to the
+ * chain of another directory. */
+int directory_check_unowned(const char *dir, struct err_info *info);
+/* If the mode of `source` keeps the group out, do the same for its copy. The
+ * library's files are never open to other users. Errors: ERR_ACCESS; ERR_IO. */
+int directory_restrict(const char *copy, const char *source,
+                       struct err_info *info);
 
 #endif

@@ -70,8 +70,7 @@ void estimate_covered(struct wal_private *w, bool success)
         e->n_older_extra = 0;
         e->lacks_entries = false;
     }
-    /* The chain's sample lacks the later entries. But it can be more exact,
-     * and a manual base can have keys that were never appended. */
+    /* The chain's sample lacks the later entries. But it can be more exact. */
     if (e->covered_seq == raftlog_last_index(w->log) ||
         c->live.unit > e->live.unit) {
         e->lacks_entries =

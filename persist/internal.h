@@ -6,7 +6,7 @@
  *   estimate.c      struct estimate   entries after the chain
  *   stats.c         struct counters   statistics
  *   compact*.c      struct compaction base and deltas, and when they are due
- *   marks.c         struct streams    the snapshot of the program
+ *   snapshots.c     struct streams    the snapshot of the program
  *   visit.c         struct visit      calls during callbacks
  *
  * open.c creates and closes the handle. log_read.c reads entries in pieces,
@@ -30,11 +30,9 @@
 #include "persist/entry.h"
 #include "persist/kv_persist.h"
 #include "persist/live.h"
-#include "persist/marks.h"
 #include "util/err.h"
 #include "util/file.h"
 #include "util/histogram.h"
-#include "util/list.h"
 #include "raftlog/raftlog.h"
 #include "snapshot/snapshot.h"
 
@@ -86,10 +84,7 @@ struct commit {
     bool polling;           /* a thread is in raftlog_wait */
     unsigned n_waiting;     /* threads that wait for the polling one */
     pthread_cond_t progress;
-    /* Appends in progress, by the generation in which they started. */
-    unsigned generation;
-    size_t n_appending[2];
-    struct list appends; /* those that wait for a sync, oldest first */
+    size_t n_appending; /* appends in progress */
     /* For check_stuck: how long entries have not been written although no write
      * or job is in progress, and the state at the last check. */
     uint64_t stuck_ns;
@@ -199,9 +194,8 @@ struct compaction {
 /* The snapshot handle that persist_init has attached to the log. */
 struct streams {
     struct snapshot_private *handle; /* NULL: none */
-    struct mark saving;
-    bool has_changed; /* atomic; lists of keys may be unused */
-    bool is_loaded;   /* atomic; the program's store has keys of the snapshot */
+    bool is_loaded;   /* atomic; that handle has filled a store */
+    bool is_replayed; /* atomic; the log has filled a store */
 };
 
 /* Guarded by `lock`; a change is signaled by compaction.wake. */
@@ -212,9 +206,8 @@ struct visit {
 
 /* Stored in the identity file in place of a cluster's membership. */
 #define WAL_IDENTITY_TEXT "concordkv-persist 1"
-/* The folder of the program's snapshot, and the cluster id in its files. */
+/* The folder of the program's snapshot. */
 #define WAL_STREAMS "streams"
-#define STREAM_CLUSTER_ID "concordkv-stream"
 
 struct wal_private {
     /* Atomic; the fields of wal_t at the last call. The program may move that.
@@ -233,6 +226,7 @@ struct wal_private {
 
     pthread_mutex_t identity_lock; /* never held with another lock */
     bool has_batches;              /* as in the identity; see append.c */
+    bool is_left;                  /* atomic; see wal_private_close_within */
 
     pthread_mutex_t lock;
     struct raftlog *log;
@@ -275,9 +269,10 @@ int wal_private_open_copy(const struct wal_private *source, const char *dir,
                           struct wal_private **out, struct err_info *info);
 /* Write and sync all entries, if possible, and free the handle. */
 void wal_private_close(struct wal_private *w);
-/* The same in a new thread. Returns false if that has not ended in time: it
- * continues, and retains the handle and the lock of the directory. */
-bool wal_private_close_within(struct wal_private *w, unsigned timeout_ms);
+/* The same in a new thread. Errors: that of commit_failure; ERR_IO it has not
+ * ended in time, and retains the handle and the lock of the directory. */
+int wal_private_close_within(struct wal_private *w, unsigned timeout_ms,
+                             struct err_info *info);
 /* Initialize a condition variable for service_wait_until. */
 void wal_cond_init(pthread_cond_t *cond);
 
@@ -301,14 +296,6 @@ int commit_append(struct wal_private *w, const struct entry *e,
 /* Make all entries appended so far durable. */
 int commit_force(struct wal_private *w, struct err_info *info);
 uint64_t commit_durable_seq(struct wal_private *w);
-/* Append a no-op entry if the log has never had an entry. */
-int commit_noop(struct wal_private *w, struct err_info *info);
-/* Wait until every append in progress has returned. Returns the last sequence
- * at the time of the call. The caller holds compaction.lock. */
-uint64_t commit_wait_returned(struct wal_private *w);
-/* Return a sequence through which all appends have returned. The caller holds
- * `lock`. */
-uint64_t commit_returned_seq(const struct wal_private *w);
 /* Return the error that stopped the log, with a message in info, or 0. */
 int commit_failure(const struct wal_private *w, struct err_info *info);
 /* Stop the log permanently; the first error is kept. The caller holds

@@ -10,7 +10,8 @@
  *
  * The log alone has the complete state. Compaction turns its older part into
  * the compacted files. A snapshot is something else: a stream that the program
- * writes. A start needs none. wal_init opens the log alone.
+ * writes. A start uses the log or a snapshot, never both. wal_init opens the
+ * log alone.
  *
  * Return values: 0, or -1 with errno and a message in persist_errmsg(). A NULL
  * pointer where one is needed gives EINVAL. After a failed write or sync (EIO)
@@ -85,11 +86,12 @@ typedef struct {
  * directory of this library; ENOSPC; ENOMEM; EACCES; EROFS; EIO. */
 int wal_init(wal_t *wal, const char *dir, int sync_write);
 
-/* Write and sync everything appended, then close. To learn whether that
- * succeeds, call wal_force_sync before. NULL and a handle whose init failed are
- * allowed. If the disk does not answer, this returns after 30 s. A thread
- * continues to close the log; until it ends, wal_init fails with EBUSY. */
-void wal_destroy(wal_t *wal);
+/* Write and sync everything appended, then close; the handle is closed after an
+ * error too. NULL and a handle whose init failed are allowed.
+ * errno: EIO, ENOSPC, ENOMEM: the last appends may be lost. If the disk does
+ * not answer, this fails after 30 s. A thread continues to close the log; until
+ * it ends, wal_init fails with EBUSY. */
+int wal_destroy(wal_t *wal);
 
 /* Append one operation. value is required for SET and MOD, ignored for DEL.
  * errno: EINVAL; EMSGSIZE; ENOSPC, ENOMEM and EMFILE, nothing was appended and
@@ -117,7 +119,8 @@ int wal_append_batch(wal_t *wal, const wal_op_t *ops, size_t n);
  * as WAL_OP_SET, by key), then the later entries in order. apply must ignore a
  * DEL of a missing key. Key and value are borrowed by apply; value is NULL for
  * DEL. If apply returns non-zero, the replay stops with ECANCELED.
- * After wal_init, the store must be empty, because compaction drops deletions.
+ * These operations build the state from nothing, so a store that a snapshot was
+ * loaded into is refused (EINVAL).
  * errno: EINVAL a key or value has a zero byte; EBADMSG; EIO; ENOMEM;
  * ECANCELED. */
 int wal_recover(wal_t *wal, void *engine,
@@ -139,9 +142,9 @@ uint64_t wal_durable_seq(wal_t *wal);
 
 /* Write a durable copy to dir, which must be missing or empty. The copy has all
  * operations that were appended before the call, and the snapshot of
- * persist_init. Appends continue; compactions and replays wait. After an error,
- * delete dir. errno: EEXIST not empty; ENOENT no parent; EBADMSG the source is
- * damaged; ENOSPC; ENOMEM; EACCES; EIO. */
+ * persist_init. It is as private as the original. Appends continue; compactions
+ * and replays wait. After an error, delete dir. errno: EEXIST not empty; ENOENT
+ * no parent; EBADMSG the source is damaged; ENOSPC; ENOMEM; EACCES; EIO. */
 int wal_backup(wal_t *wal, const char *dir);
 
 /* ---- sync policy ---- */
@@ -157,7 +160,7 @@ enum wal_sync_policy {
 
 /* Start to sync by interval; engine is ignored. */
 int wal_start_incremental_sync(wal_t *wal, void *engine);
-/* Sync now if at least a batch is not durable; engine is ignored. */
+/* The same as wal_force_sync; engine is ignored. */
 int wal_incremental_sync(wal_t *wal, void *engine);
 
 /* ---- compaction ---- */
@@ -172,16 +175,14 @@ int wal_incremental_sync(wal_t *wal, void *engine);
 int wal_start_compaction(wal_t *wal, void *engine,
                          int (*get_all_keys)(void *engine, char ***keys,
                                              int *count));
-/* Compact now: replace everything appended before the call by the keys and
- * values that the callbacks return. The callbacks must see every operation
- * whose wal_append has returned: a program with threads holds one lock around
- * wal_append and the change of its store, and takes it in the callbacks.
- * get_value returns 0 and a value, or 0 and NULL if the key was deleted. If a
- * callback returns non-zero, nothing changes and errno is ECANCELED.
- * A key that the callbacks omit is deleted, also if a snapshot has it. If they
- * return no key at all, each key of the snapshot of persist_init must have been
- * deleted by wal_append; else nothing changes and errno is EINVAL.
- * errno: ECANCELED, EINVAL, ENOSPC, EIO, ENOMEM, EMSGSIZE. */
+/* Compact everything appended before the call into one base. This reads the
+ * log, so it never changes the state.
+ * Then compare the base with the store that the callbacks show. get_value
+ * returns 0 and a value, or 0 and NULL if the key was deleted. A difference is
+ * ignored if another thread appends, or if the log has keys or values with zero
+ * bytes.
+ * errno: EINVAL the store differs; ECANCELED a callback returned non-zero;
+ * EBADMSG; ENOSPC; EIO; ENOMEM. */
 int wal_compact_logs(wal_t *wal, void *engine,
                      int (*get_all_keys)(void *engine, char ***keys,
                                          int *count),
@@ -240,8 +241,8 @@ enum wal_option {
     /* 1: compress the log with LZ4; default 0.
      * Releases before 0.7 cannot open such a log (ENOTSUP). */
     WAL_OPTION_COMPRESSION,
-    /* 1: wal_init refuses a log that is shorter than recorded (EBADMSG, see
-     * log_was_short); default 0. Set it with a NULL handle. */
+    /* 1, the default: wal_init refuses a log that is shorter than recorded
+     * (EBADMSG). 0: it reports log_was_short. Set it with a NULL handle. */
     WAL_OPTION_STRICT_END
 };
 /* wal NULL: the default of handles that this process opens later. errno: EINVAL
@@ -262,9 +263,9 @@ typedef struct {
     struct snapshot_private *snapshot_private;
 } snapshot_t;
 
-/* Open dir, which is created if missing; its parent must exist. Such a handle
- * is not connected with any log: start from either the snapshot or the log.
- * With both, deleted keys come back. */
+/* Open dir, which is created if missing; its parent must exist. Files of the
+ * program may be there too. errno: EINVAL dir is the folder `snapshots` of a
+ * log; EBADMSG; ENOENT; EACCES. */
 int snapshot_init(snapshot_t *snap, const char *dir);
 void snapshot_destroy(snapshot_t *snap);
 
@@ -280,22 +281,25 @@ int snapshot_create(snapshot_t *snap, void *engine,
 int snapshot_create_at(snapshot_t *snap, void *engine, uint64_t seq,
                        int (*save)(void *engine, FILE *stream));
 /* Verify the snapshot and its increments, then let load read the full snapshot.
- * errno: ENOENT there is none; EBADMSG damaged, load was not called. */
+ * errno: ENOENT there is none; EBADMSG damaged or without its MANIFEST, load
+ * was not called. */
 int snapshot_load(snapshot_t *snap, void *engine,
                   int (*load)(void *engine, FILE *stream));
 
 /* Add an increment: save writes the changes after sequence from, through to;
  * from < to. It must begin where the last increment, or the state of
  * snapshot_create_at, ends: 0..100, then 100..200 (ERANGE: nothing is stored).
+ * After snapshot_create, which has no sequence, the first increment needs the
+ * handle that has created or loaded that snapshot (ERANGE).
  * A snapshot has at most 63 increments (EMSGSIZE: create a full one). */
 int snapshot_create_incremental(snapshot_t *snap, void *engine, uint64_t from,
                                 uint64_t to,
                                 int (*save)(void *engine, FILE *stream,
                                             uint64_t from, uint64_t to));
 /* Call apply once for each increment, in order, except for those that this
- * handle has applied since snapshot_load. Nothing is applied if the
- * sequences have a gap (ERANGE) or a file is damaged or
- * belongs to another snapshot (EBADMSG). */
+ * handle has applied since snapshot_load. Nothing is applied if this
+ * handle has not loaded or created their snapshot, or the sequences have a gap
+ * (ERANGE), or if a file is damaged (EBADMSG). */
 int snapshot_apply_incremental(snapshot_t *snap, void *engine,
                                int (*apply)(void *engine, FILE *stream));
 
@@ -368,16 +372,10 @@ typedef struct {
     snapshot_t snap; /* in data_dir/streams */
 } persist_state_t;
 
-/* Open both, as wal_init, and start the automatic compaction.
- *
- * Start with wal_recover alone, which gives the exact state. The two handles
- * are connected: after snapshot_load and snapshot_apply_incremental,
- * wal_recover also deletes the keys of the snapshot that no longer exist. For
- * this, each save syncs the log. That slower start is exact only if save sees
- * every operation whose wal_append returned before the snapshot call, and only
- * keys that were appended. */
+/* Open both, as wal_init, and start the automatic compaction. */
 int persist_init(persist_state_t *state, const char *data_dir, int sync_write);
-void persist_destroy(persist_state_t *state);
+/* Close both; fails as wal_destroy. */
+int persist_destroy(persist_state_t *state);
 int persist_get_stats(persist_state_t *state, persist_stats_t *out);
 void persist_reset_stats(persist_state_t *state);
 

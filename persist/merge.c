@@ -7,13 +7,17 @@ static void close_merge(void *merge)
     snapshot_merge_close(merge);
 }
 
-/* Takes ownership of the merge. */
-static int visit(struct snapshot_merge *merge, merge_cb cb, void *ctx,
-                 struct err_info *info)
+int merge_chain(const char *dir, const struct snapshot_manifest *chain,
+                unsigned first, merge_cb cb, void *ctx, struct err_info *info)
 {
+    struct snapshot_merge *merge;
     struct snapshot_record record;
-    int rv;
+    int rv =
+        snapshot_merge_open(dir, chain, first, chain->n_files, &merge, info);
 
+    if (rv != 0) {
+        return rv;
+    }
     while ((rv = snapshot_merge_next(merge, &record, info)) == 1) {
         UNWIND_WITH(close_merge, merge, rv = cb(ctx, &record));
         if (rv != 0) {
@@ -22,23 +26,4 @@ static int visit(struct snapshot_merge *merge, merge_cb cb, void *ctx,
     }
     snapshot_merge_close(merge);
     return rv;
-}
-
-int merge_chain(const char *dir, const struct snapshot_manifest *chain,
-                unsigned first, merge_cb cb, void *ctx, struct err_info *info)
-{
-    struct snapshot_merge *merge;
-    int rv =
-        snapshot_merge_open(dir, chain, first, chain->n_files, &merge, info);
-
-    return rv == 0 ? visit(merge, cb, ctx, info) : rv;
-}
-
-int merge_files(const char *dir, const struct snapshot_file *files, unsigned n,
-                merge_cb cb, void *ctx, struct err_info *info)
-{
-    struct snapshot_merge *merge;
-    int rv = snapshot_merge_open_files(dir, files, n, &merge, info);
-
-    return rv == 0 ? visit(merge, cb, ctx, info) : rv;
 }

@@ -11,8 +11,5 @@
 typedef int (*merge_cb)(void *ctx, const struct snapshot_record *record);
 int merge_chain(const char *dir, const struct snapshot_manifest *chain,
                 unsigned first, merge_cb cb, void *ctx, struct err_info *info);
-/* The same with snapshot_merge_open_files. */
-int merge_files(const char *dir, const struct snapshot_file *files, unsigned n,
-                merge_cb cb, void *ctx, struct err_info *info);
 
 #endif

@@ -188,27 +188,21 @@ static int check_manifest(const struct wal_private *w, struct err_info *info)
     return 0;
 }
 
-/* Compare the log with the files that depend on it. In a copy, they can be
- * newer than the log. */
-static int check_ends(struct wal_private *w, const struct marks *marks,
-                      struct err_info *info)
+/* Compare the log with the chain, which can be newer in a copy. */
+static int check_ends(struct wal_private *w, struct err_info *info)
 {
     uint64_t first = raftlog_first_index(w->log);
     uint64_t last = raftlog_last_index(w->log);
     uint64_t to = compact_chain_to(w);
-    uint64_t needed = to;
 
-    for (unsigned i = 0; i < marks->n; i++) {
-        needed = number_max(needed, marks->marks[i].last);
-    }
-    if (to + 1 < first || (needed > last && is_strict(w))) {
+    if (to + 1 < first || (to > last && is_strict(w))) {
         return err_set(info, ERR_CORRUPT,
                        "%s: the snapshots cover entries through %" PRIu64
                        ", the log holds %" PRIu64 "..%" PRIu64
                        ": entries are missing",
-                       w->dir, to + 1 < first ? to : needed, first, last);
+                       w->dir, to, first, last);
     }
-    w->was_short = w->was_short || needed > last;
+    w->was_short = w->was_short || to > last;
     if (to > last) {
         (void)raftlog_reset(w->log, to, 1); /* it is not stopped */
     }
@@ -217,16 +211,13 @@ static int check_ends(struct wal_private *w, const struct marks *marks,
 
 static int open_chain(struct wal_private *w, struct err_info *info)
 {
-    struct marks marks;
     int rv = check_manifest(w, info);
 
     if (rv == 0) {
         rv = snapshot_chain_load(w->snapshot_dir, w->cluster_id,
                                  &w->compaction.chain, info);
     }
-    rv = rv == 0 ? marks_read_lists(w, &marks, info) : rv;
-    rv = rv == 0 ? check_ends(w, &marks, info) : rv;
-    rv = rv == 0 ? marks_record_unfit(w, &marks, info) : rv;
+    rv = rv == 0 ? check_ends(w, info) : rv;
     if (rv != 0) {
         return rv;
     }
@@ -235,7 +226,6 @@ static int open_chain(struct wal_private *w, struct err_info *info)
     if (rv != 0) {
         return rv;
     }
-    marks_prune(w, &marks);
     w->estimate.opened_seq = raftlog_last_index(w->log);
     w->counters.chain_bytes = snapshot_chain_bytes(&w->compaction.chain, 0);
     compact_space_measure(w);
@@ -383,7 +373,7 @@ int wal_private_open_copy(const struct wal_private *source, const char *dir,
     return 0;
 }
 
-void wal_private_close(struct wal_private *w)
+static void stop(struct wal_private *w)
 {
     compact_auto_stop(w);
     service_stop(w);
@@ -393,27 +383,38 @@ void wal_private_close(struct wal_private *w)
     w->log = NULL;
     pthread_mutex_unlock(&w->lock);
     service_stop_jobs(w);
+}
+
+void wal_private_close(struct wal_private *w)
+{
+    stop(w);
     handle_free(w);
+}
+
+/* The closing thread and the waiting one both call this. Returns true to the
+ * second, which frees the handle. */
+static bool is_last_to_leave(struct wal_private *w)
+{
+    return __atomic_exchange_n(&w->is_left, true, __ATOMIC_ACQ_REL);
 }
 
 static void *close_main(void *w)
 {
-    wal_private_close(w);
+    struct err_info ignored;
+
+    /* Unlike raftlog_close, this fails the handle if entries stay unwritten. */
+    (void)commit_force(w, &ignored);
+    stop(w);
+    if (is_last_to_leave(w)) {
+        handle_free(w);
+    }
     return NULL;
 }
 
-bool wal_private_close_within(struct wal_private *w, unsigned timeout_ms)
+static void join_within(pthread_t thread, unsigned timeout_ms)
 {
     enum { SLICE_MS = 100, NS_PER_S = 1000000000 };
-    struct err_info info;
-    pthread_t thread;
 
-    snapshots_detach(w);
-    if (!w->environment.threads ||
-        service_thread(&thread, close_main, w, &info) != 0) {
-        wal_private_close(w);
-        return true;
-    }
     /* In slices, so that a jump of the clock or a pause of the process does not
      * use up the time. */
     for (unsigned ms = 0; ms < timeout_ms; ms += SLICE_MS) {
@@ -423,9 +424,32 @@ bool wal_private_close_within(struct wal_private *w, unsigned timeout_ms)
         t.tv_sec += t.tv_nsec / NS_PER_S;
         t.tv_nsec %= NS_PER_S;
         if (pthread_timedjoin_np(thread, NULL, &t) == 0) {
-            return true;
+            return;
         }
     }
     pthread_detach(thread);
-    return false;
+}
+
+int wal_private_close_within(struct wal_private *w, unsigned timeout_ms,
+                             struct err_info *info)
+{
+    pthread_t thread;
+    int rv;
+
+    snapshots_detach(w);
+    if (w->environment.threads &&
+        service_thread(&thread, close_main, w, info) == 0) {
+        join_within(thread, timeout_ms);
+    } else {
+        (void)close_main(w);
+    }
+    if (!is_last_to_leave(w)) {
+        return err_set(info, ERR_IO,
+                       "the disk does not answer, so the last appends may not "
+                       "be durable; the log is closed when it does");
+    }
+    rv = commit_failure(w, info);
+    directory_name_in(info->message);
+    handle_free(w);
+    return rv;
 }

@@ -28,7 +28,7 @@ static const struct range ranges[WAL_OPTION_END] = {
     [WAL_OPTION_RETAIN_BYTES] = {0, 0, UINT64_MAX / 2},
     [WAL_OPTION_RETAIN_SECONDS] = {0, 0, COUNT_MAX},
     [WAL_OPTION_COMPRESSION] = {0, 0, 1},
-    [WAL_OPTION_STRICT_END] = {0, 0, 1},
+    [WAL_OPTION_STRICT_END] = {1, 0, 1},
     /* Without effect. */
     [WAL_OPTION_UNSYNCED_MAX] = {0, 0, COUNT_MAX},
     [WAL_OPTION_PENDING_BYTES_MAX] = {16 * MIB, 64 * KIB, 1024 * MIB},

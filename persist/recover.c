@@ -26,7 +26,6 @@ struct replay {
     void *ctx;
     struct text key;
     struct text value;
-    struct snapshot_file *files;
 };
 
 static int text_set(struct text *t, struct bytes from)
@@ -60,35 +59,16 @@ static int give(struct replay *r, uint8_t op, struct bytes key,
 
 static int on_record(void *ctx, const struct snapshot_record *record)
 {
-    return give(ctx,
-                record->kind == SNAPSHOT_TOMBSTONE ? WAL_OP_DEL : WAL_OP_SET,
-                record->key, record->value);
+    return give(ctx, WAL_OP_SET, record->key, record->value);
 }
 
-/* Over the program's snapshot, also delete each key that the chain lacks. */
 static int replay_chain(struct replay *r, struct err_info *info)
 {
-    struct wal_private *w = r->w;
-    const struct snapshot_manifest *chain = &w->compaction.chain;
-    struct marks marks;
-    unsigned n;
-    int rv;
+    const struct snapshot_manifest *chain = &r->w->compaction.chain;
 
-    if (!__atomic_load_n(&w->streams.is_loaded, __ATOMIC_RELAXED)) {
-        return chain->n_files == 0
-                   ? 0
-                   : merge_chain(w->snapshot_dir, chain, 0, on_record, r, info);
-    }
-    r->files = calloc(SNAPSHOT_MERGE_FILES_MAX, sizeof *r->files);
-    rv = r->files == NULL ? ERR_NOMEM : marks_read_lists(w, &marks, info);
-    rv = rv == 0 ? marks_check(w, &marks, info) : rv;
-    if (rv != 0) {
-        return rv;
-    }
-    n = marks_lists(&marks, marks.n, r->files);
-    memcpy(r->files + n, chain->files, chain->n_files * sizeof *r->files);
-    return merge_files(w->snapshot_dir, r->files, n + chain->n_files, on_record,
-                       r, info);
+    return chain->n_files == 0
+               ? 0
+               : merge_chain(r->w->snapshot_dir, chain, 0, on_record, r, info);
 }
 
 static int on_entry(void *ctx, uint64_t seq, const struct entry *e)
@@ -115,7 +95,6 @@ static void end_replay(void *replay)
     visit_host_leave(r->w);
     free(r->key.data);
     free(r->value.data);
-    free(r->files);
 }
 
 int recover_replay_bytes(struct wal_private *w, recover_bytes_cb cb, void *ctx,

@@ -13,13 +13,14 @@
 #include "persist/directory.h"
 #include "persist/error.h"
 #include "persist/internal.h"
+#include "persist/loaded.h"
 #include "persist/stream_header.h"
+#include "persist/stream_manifest.h"
 #include "persist/stream.h"
 #include "persist/unwind.h"
 #include "util/file.h"
 #include "snapshot/snapshot.h"
 
-/* The cluster id in all files with streams. The final NUL is not stored. */
 static const uint8_t stream_id[SNAPSHOT_CLUSTER_ID_SIZE + 1] =
     STREAM_CLUSTER_ID;
 
@@ -30,9 +31,10 @@ struct snapshot_private {
     struct file *dir_pin;
     struct snapshot_manifest chain; /* valid during a call */
     /* This handle has loaded or applied the files of this base through this
-     * number. */
+     * number; 0: none. */
     uint8_t applied_base[SNAPSHOT_ID_SIZE];
     uint64_t applied_to;
+    uint8_t created_base[SNAPSHOT_ID_SIZE]; /* the last one of this handle */
     struct wal_private *log; /* of persist_init; NULL: a separate handle */
 };
 
@@ -46,74 +48,62 @@ static int path_of(const struct snapshot_private *s, const char *name,
                : err_set(info, ERR_INVALID, "the directory's path is too long");
 }
 
-/* Return the log that this process can use, or NULL. */
-static struct wal_private *log_of(const struct snapshot_private *s)
-{
-    return s->log == NULL || wal_is_forked(s->log) ? NULL : s->log;
-}
-
 static void leave(void *handle)
 {
     struct snapshot_private *s = handle;
 
-    if (log_of(s) != NULL) {
-        marks_end(s->log);
-    }
     snapshot_manifest_clear(&s->chain);
     file_close(s->dir_lock);
     s->dir_lock = NULL;
     pthread_mutex_unlock(&s->lock);
 }
 
-/* Files without a manifest remain after a crash in the first snapshot, but also
- * after the loss of the manifest. So they are not deleted. */
-static int open_chain(struct snapshot_private *s, struct err_info *info)
+/* If the manifest is lost, only a call that replaces the snapshot continues. */
+static int open_chain(struct snapshot_private *s, bool needs_chain,
+                      struct err_info *info)
 {
-    char aside[PATH_MAX];
-    int rv = path_of(s, "damaged", aside, info);
+    int rv = snapshot_chain_load(s->dir, stream_id, &s->chain, info);
 
-    rv = rv == 0 ? snapshot_chain_load(s->dir, stream_id, &s->chain, info) : rv;
     if (rv == 0 && s->chain.n_files == 0) {
-        rv = snapshot_chain_set_aside(s->dir, &s->chain, aside, info);
+        rv = stream_manifest_check_missing(s->dir, info);
+        if (rv == ERR_CORRUPT && !needs_chain) {
+            info->message[0] = '\0';
+            return 0;
+        }
+    } else if (rv == 0) {
+        stream_manifest_end(s->dir);
     }
     return rv == 0 ? snapshot_chain_clean(s->dir, &s->chain, info) : rv;
 }
 
-/* Begin a call. `saved` is the header of the file that it will save, or NULL.
- * Its mark begins first, because a compaction can drop deletions until then. */
-static int enter_with(struct snapshot_private *s,
-                      const struct stream_header *saved, struct err_info *info)
+/* Begin a call. A log may have been created around the directory since the last
+ * one. */
+static int enter(struct snapshot_private *s, bool needs_chain,
+                 struct err_info *info)
 {
     char path[PATH_MAX];
     int rv;
 
     pthread_mutex_lock(&s->lock);
-    if (saved != NULL && log_of(s) != NULL) {
-        marks_begin(s->log, saved->to, saved->kind == STREAM_HEADER_INCREMENT);
-    }
-    rv = path_of(s, "LOCK", path, info);
+    rv = directory_check_unowned(s->dir, info);
+    rv = rv == 0 ? path_of(s, "LOCK", path, info) : rv;
     if (rv == 0) {
         rv = file_lock(path, &s->dir_lock);
         if (rv != 0) {
             (void)err_set(info, rv, "cannot lock %s: %s", path, err_text(rv));
         }
     }
-    rv = rv == 0 ? open_chain(s, info) : rv;
+    rv = rv == 0 ? open_chain(s, needs_chain, info) : rv;
     if (rv != 0) {
         leave(s);
-        return rv;
     }
-    if (s->chain.n_files == 0 ||
-        memcmp(s->applied_base, s->chain.files[0].id, SNAPSHOT_ID_SIZE) != 0) {
-        memset(s->applied_base, 0, sizeof s->applied_base);
-        s->applied_to = 0;
-    }
-    return 0;
+    return rv;
 }
 
-static int enter(struct snapshot_private *s, struct err_info *info)
+static bool is_base(const struct snapshot_private *s,
+                    const uint8_t id[SNAPSHOT_ID_SIZE])
 {
-    return enter_with(s, NULL, info);
+    return memcmp(id, s->chain.files[0].id, SNAPSHOT_ID_SIZE) == 0;
 }
 
 static uint64_t chain_to(const struct snapshot_private *s)
@@ -328,7 +318,6 @@ static int adopt(struct snapshot_private *s, const struct snapshot_file *first,
                  const struct snapshot_file *last, struct err_info *info)
 {
     struct snapshot_manifest *next = malloc(sizeof *next);
-    uint8_t marks[MARKS_ENCODED_MAX];
     int rv;
 
     if (next == NULL) {
@@ -342,10 +331,15 @@ static int adopt(struct snapshot_private *s, const struct snapshot_file *first,
     if (last != NULL) {
         next->files[next->n_files++] = *last;
     }
-    if (log_of(s) != NULL) {
-        marks_seal(s->log, next, marks);
+    next->configuration = NULL; /* 1.0 and 1.1 kept sequences of a log here */
+    next->configuration_size = 0;
+    rv = s->chain.n_files == 0 ? stream_manifest_begin(s->dir, &s->chain, info)
+                               : 0;
+    rv = rv == 0 ? snapshot_chain_adopt(s->dir, &s->chain, next, info) : rv;
+    if (rv == 0 && first != NULL) {
+        stream_manifest_end(s->dir);
+        memcpy(s->created_base, first->id, sizeof s->created_base);
     }
-    rv = snapshot_chain_adopt(s->dir, &s->chain, next, info);
     free(next);
     return rv;
 }
@@ -376,6 +370,16 @@ static int check_start(const struct snapshot_private *s, uint64_t from,
                        ": the snapshot in %s ends at %" PRIu64
                        "; begin there, or create a base",
                        from, s->dir, last.to);
+    }
+    /* Nothing shows whether changes were made between such a base and `from`.
+     */
+    if (rv == 0 && last.to == 0 && !is_base(s, s->created_base) &&
+        !is_base(s, s->applied_base)) {
+        return err_set(info, ERR_RANGE,
+                       "cannot add an increment: the snapshot in %s has no "
+                       "sequence, and this handle has not created or loaded "
+                       "it; call snapshot_create_at first",
+                       s->dir);
     }
     return rv;
 }
@@ -424,8 +428,8 @@ static int verify(const struct snapshot_private *s, unsigned first,
     return rv;
 }
 
-/* Pass one file to the callback. */
-static int give(const struct snapshot_private *s, unsigned i, void *engine,
+/* Pass one file to the callback, and record that the store has it. */
+static int give(struct snapshot_private *s, unsigned i, void *engine,
                 int (*take)(void *engine, FILE *stream), struct err_info *info)
 {
     struct snapshot_reader *reader;
@@ -437,9 +441,6 @@ static int give(const struct snapshot_private *s, unsigned i, void *engine,
     rv = rv == 0 ? snapshot_reader_open(path, &reader, info) : rv;
     if (rv != 0) {
         return rv;
-    }
-    if (s->log != NULL) {
-        __atomic_store_n(&s->log->streams.is_loaded, true, __ATOMIC_RELAXED);
     }
     o.reader = reader;
     rv = stream_from(reader, &o.stream, &o.file);
@@ -454,7 +455,34 @@ static int give(const struct snapshot_private *s, unsigned i, void *engine,
         }
     }
     snapshot_reader_close(reader);
+    if (rv == 0) {
+        memcpy(s->applied_base, s->chain.files[0].id, sizeof s->applied_base);
+        s->applied_to = s->chain.files[i].to;
+        loaded_add(engine);
+        if (s->log != NULL) {
+            __atomic_store_n(&s->log->streams.is_loaded, true,
+                             __ATOMIC_RELAXED);
+        }
+    }
     return rv;
+}
+
+/* Check that the increments continue the state that this handle has seen. */
+static int check_base(const struct snapshot_private *s, struct err_info *info)
+{
+    struct stream_header base = {STREAM_HEADER_BASE, 0, 0, {0}};
+    int rv;
+
+    if (is_base(s, s->applied_to > 0 ? s->applied_base : s->created_base)) {
+        return 0;
+    }
+    rv = s->applied_to == 0 ? read_stream_header(s, 0, &base, info) : 0;
+    return rv != 0 || base.kind == STREAM_HEADER_NO_BASE
+               ? rv
+               : err_set(info, ERR_RANGE,
+                         "the increments in %s belong to a snapshot that this "
+                         "handle has not loaded: call snapshot_load first",
+                         s->dir);
 }
 
 static int apply_all(struct snapshot_private *s, void *engine,
@@ -471,15 +499,11 @@ static int apply_all(struct snapshot_private *s, void *engine,
            s->chain.files[first].to <= s->applied_to) {
         first++;
     }
-    rv = verify(s, first, info);
+    rv = check_base(s, info);
+    rv = rv == 0 ? verify(s, first, info) : rv;
     rv = rv == 0 ? check_increments(s, first, info) : rv;
     for (unsigned i = first; rv == 0 && i < s->chain.n_files; i++) {
         rv = give(s, i, engine, apply, info);
-        if (rv == 0) {
-            memcpy(s->applied_base, s->chain.files[0].id,
-                   sizeof s->applied_base);
-            s->applied_to = s->chain.files[i].to;
-        }
     }
     return rv;
 }
@@ -499,12 +523,7 @@ static int load_base(struct snapshot_private *s, void *engine,
         return err_set(info, ERR_NOTFOUND, "%s has no base", s->dir);
     }
     rv = rv == 0 ? verify(s, 0, info) : rv;
-    rv = rv == 0 ? give(s, 0, engine, load, info) : rv;
-    if (rv == 0) {
-        memcpy(s->applied_base, s->chain.files[0].id, sizeof s->applied_base);
-        s->applied_to = s->chain.files[0].to;
-    }
-    return rv;
+    return rv == 0 ? give(s, 0, engine, load, info) : rv;
 }
 
 /* ---- the API --------------------------------------------------------------*/
@@ -566,7 +585,7 @@ int snapshot_init(snapshot_t *snap, const char *dir)
     pthread_mutex_init(&s->lock, NULL);
     snap->snapshot_private = s;
     rv = directory_pin(&s->dir, &s->dir_pin, &info);
-    rv = rv == 0 ? enter(s, &info) : rv;
+    rv = rv == 0 ? enter(s, false, &info) : rv;
     if (rv == 0) {
         leave(s);
     } else if (rv != ERR_LOCKED) { /* locked: in use, so it is valid */
@@ -598,14 +617,13 @@ int snapshot_create_at(snapshot_t *snap, void *engine, uint64_t seq,
                        int (*save)(void *engine, FILE *stream))
 {
     struct save_call call = {save, NULL, engine, 0, 0};
-    struct stream_header saved = {STREAM_HEADER_BASE, 0, seq, {0}};
     struct err_info info = {0, ""};
     int rv = refuse(snap, save != NULL);
 
     if (rv != 0) {
         return rv;
     }
-    rv = enter_with(snap->snapshot_private, &saved, &info);
+    rv = enter(snap->snapshot_private, false, &info);
     if (rv == 0) {
         UNWIND_WITH(leave, snap->snapshot_private,
                     rv =
@@ -627,7 +645,6 @@ int snapshot_create_incremental(snapshot_t *snap, void *engine, uint64_t from,
                                             uint64_t from, uint64_t to))
 {
     struct save_call call = {NULL, save, engine, from, to};
-    struct stream_header saved = {STREAM_HEADER_INCREMENT, from, to, {0}};
     struct err_info info = {0, ""};
     int rv = refuse(snap, save != NULL);
 
@@ -640,7 +657,7 @@ int snapshot_create_incremental(snapshot_t *snap, void *engine, uint64_t from,
                          " to %" PRIu64,
                          from, to);
     }
-    rv = enter_with(snap->snapshot_private, &saved, &info);
+    rv = enter(snap->snapshot_private, true, &info);
     if (rv == 0) {
         UNWIND_WITH(leave, snap->snapshot_private,
                     rv =
@@ -659,7 +676,7 @@ int snapshot_load(snapshot_t *snap, void *engine,
     if (rv != 0) {
         return rv;
     }
-    rv = enter(snap->snapshot_private, &info);
+    rv = enter(snap->snapshot_private, true, &info);
     if (rv == 0) {
         UNWIND_WITH(leave, snap->snapshot_private,
                     rv =
@@ -678,7 +695,7 @@ int snapshot_apply_incremental(snapshot_t *snap, void *engine,
     if (rv != 0) {
         return rv;
     }
-    rv = enter(snap->snapshot_private, &info);
+    rv = enter(snap->snapshot_private, true, &info);
     if (rv == 0) {
         UNWIND_WITH(
             leave, snap->snapshot_private,

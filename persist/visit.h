@@ -16,11 +16,11 @@ struct wal_private;
  * visit_forbid. */
 void visit_host_enter(struct wal_private *w);
 void visit_host_leave(struct wal_private *w);
-/* Between these calls, the host must not change the chain or the lists. */
+/* Between these calls, the host must not change the chain. */
 void visit_allow(struct wal_private *w);
 void visit_forbid(struct wal_private *w);
 
-/* Between these calls, the chain, the lists and the later entries stay. */
+/* Between these calls, the chain and the later entries stay. */
 void visit_enter(struct wal_private *w);
 void visit_leave(struct wal_private *w);
 

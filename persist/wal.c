@@ -6,6 +6,7 @@
 
 #include "persist/compact.h"
 #include "persist/error.h"
+#include "persist/loaded.h"
 
 /* Incremented in the child by each fork. A child has the memory of the handles
  * that its parent opened, but not their threads, so it cannot use them.
@@ -110,18 +111,41 @@ int wal_init(wal_t *wal, const char *dir, int sync_write)
     return wal_return(dir, rv, &info);
 }
 
-void wal_destroy(wal_t *wal)
+int wal_destroy(wal_t *wal)
 {
+    struct err_info info = {0, ""};
+    int rv = 0;
+
     if (wal != NULL && wal->wal_private != NULL) {
         /* wal_inside reads whether the compaction is still on. */
-        if (!wal_is_forked(wal->wal_private) && wal_inside(wal) != NULL &&
-            !wal_private_close_within(wal->wal_private, WAL_CLOSE_MS_MAX)) {
-            (void)error_say(
-                ERR_IO,
-                "the disk does not answer; the log is closed when it does");
+        if (!wal_is_forked(wal->wal_private) && wal_inside(wal) != NULL) {
+            rv = wal_private_close_within(wal->wal_private, WAL_CLOSE_MS_MAX,
+                                          &info);
+            loaded_clear();
         }
         memset(wal, 0, sizeof *wal);
     }
+    return error_return(rv, &info);
+}
+
+/* Refuse a store that has the keys of a snapshot. The callbacks of one store
+ * can get different engines. So the first replay is also refused after any load
+ * of the snapshot of persist_init. */
+static int check_store(struct wal_private *w, const void *engine)
+{
+    struct streams *s = &w->streams;
+
+    if (loaded_has(engine) ||
+        (__atomic_load_n(&s->is_loaded, __ATOMIC_RELAXED) &&
+         !__atomic_load_n(&s->is_replayed, __ATOMIC_RELAXED))) {
+        return error_say(
+            ERR_INVALID,
+            "cannot replay the log over a snapshot: delete the "
+            "calls of snapshot_load and snapshot_apply_incremental "
+            "before it; the log alone has the complete state");
+    }
+    __atomic_store_n(&s->is_replayed, true, __ATOMIC_RELAXED);
+    return 0;
 }
 
 int wal_recover(wal_t *wal, void *engine,
@@ -136,6 +160,9 @@ int wal_recover(wal_t *wal, void *engine,
     }
     if (apply == NULL) {
         return error_say(ERR_INVALID, "the callback is NULL");
+    }
+    if (check_store(w, engine) != 0) {
+        return -1;
     }
     return wal_return(w->dir, recover_replay(w, apply, engine, &info), &info);
 }
@@ -152,6 +179,9 @@ int wal_recover_bytes(wal_t *wal, void *engine,
     if (apply == NULL) {
         return error_say(ERR_INVALID, "the callback is NULL");
     }
+    if (check_store(w, engine) != 0) {
+        return -1;
+    }
     return wal_return(w->dir, recover_replay_bytes(w, apply, engine, &info),
                       &info);
 }
@@ -166,17 +196,8 @@ int wal_force_sync(wal_t *wal)
 
 int wal_incremental_sync(wal_t *wal, void *engine)
 {
-    struct wal_private *w = wal_inside(wal);
-    uint64_t batch;
-
     (void)engine;
-    if (w == NULL) {
-        return -1;
-    }
-    batch = wal_option_get(w, WAL_OPTION_BATCH_SIZE);
-    return wal_last_seq(wal) - wal_durable_seq(wal) < batch
-               ? error_return(commit_failure(w, NULL), &w->commit.failure)
-               : wal_force_sync(wal);
+    return wal_force_sync(wal);
 }
 
 int wal_start_incremental_sync(wal_t *wal, void *engine)
@@ -243,18 +264,19 @@ int persist_init(persist_state_t *state, const char *data_dir, int sync_write)
     }
     if (rv != 0) {
         int saved = errno;
-        persist_destroy(state);
+        (void)persist_destroy(state);
         errno = saved;
     }
     return rv;
 }
 
-void persist_destroy(persist_state_t *state)
+int persist_destroy(persist_state_t *state)
 {
-    if (state != NULL) {
-        snapshot_destroy(&state->snap);
-        wal_destroy(&state->wal);
+    if (state == NULL) {
+        return 0;
     }
+    snapshot_destroy(&state->snap);
+    return wal_destroy(&state->wal);
 }
 
 int persist_get_stats(persist_state_t *state, persist_stats_t *out)

@@ -12,6 +12,7 @@
 #include "snapshot/snapshot.h"
 
 #include <limits.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -60,6 +61,16 @@ static bool begins(const char *name, const char *with)
     return strncmp(name, with, strlen(with)) == 0;
 }
 
+bool snapshot_name_is_valid(const char *name)
+{
+    int end = 0;
+
+    (void)sscanf(name, "base-%*[0-9]-%*8[0-9a-f].lz4%n", &end);
+    (void)sscanf(name, "delta-%*[0-9]-%*[0-9]-%*8[0-9a-f].lz4%n", &end);
+    return end > 0 && name[end] == '\0' &&
+           strlen(strrchr(name, '-')) == strlen("-01234567.lz4");
+}
+
 bool snapshot_manifest_has_name(const struct snapshot_manifest *m,
                                 const char *name)
 {
@@ -80,8 +91,8 @@ static int remove_orphans(const char *dir, const struct snapshot_manifest *m)
 
     for (size_t i = 0; rv == 0 && i < s.n; i++) {
         const char *name = s.names[i];
-        bool is_snapshot = begins(name, "base-") || begins(name, "delta-") ||
-                           strcmp(name, "MANIFEST.tmp") == 0;
+        bool is_snapshot =
+            snapshot_name_is_valid(name) || strcmp(name, "MANIFEST.tmp") == 0;
         if (is_snapshot && !snapshot_manifest_has_name(m, name) &&
             file_path(path, dir, name) == 0) {
             (void)file_unlink(path);
@@ -101,8 +112,8 @@ static int remove_orphans_incoming(const char *dir, const char *incoming)
 
     for (size_t i = 0; rv == 0 && i < s.n; i++) {
         const char *name = s.names[i];
-        if ((begins(name, "base-") || begins(name, "delta-") ||
-             begins(name, "writing-") || strcmp(name, "MANIFEST.tmp") == 0) &&
+        if ((snapshot_name_is_valid(name) || begins(name, "writing-") ||
+             strcmp(name, "MANIFEST.tmp") == 0) &&
             snapshot_incoming_path(path, dir, name) == 0) {
             (void)file_unlink(path);
         }
@@ -436,7 +447,7 @@ int snapshot_chain_set_aside(const char *dir,
 
     for (size_t i = 0; rv == 0 && i < s.n; i++) {
         const char *name = s.names[i];
-        if ((begins(name, "base-") || begins(name, "delta-")) &&
+        if (snapshot_name_is_valid(name) &&
             !snapshot_manifest_has_name(chain, name)) {
             rv = has_moved ? 0 : file_make_dir_durable(to_dir);
             rv = rv == 0 ? file_move_aside(dir, name, to_dir) : rv;

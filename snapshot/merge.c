@@ -31,7 +31,7 @@ struct snapshot_merge {
     uint8_t dropped_db; /* of the last tombstone of an id; 0: none */
     uint8_t dropped_id[SNAPSHOT_ELEMENT_ID_SIZE];
     /* Those with a record, by its key; of equal ones, the newest first. */
-    struct source *unread[SNAPSHOT_MERGE_FILES_MAX];
+    struct source *unread[SNAPSHOT_FILES_MAX];
     struct source sources[];
 };
 
@@ -104,22 +104,23 @@ static int open_source(struct source *s, const char *dir,
     return snapshot_reader_open(path, &s->reader, info);
 }
 
-int snapshot_merge_open_files(const char *dir,
-                              const struct snapshot_file *files, unsigned n,
-                              struct snapshot_merge **out,
-                              struct err_info *info)
+int snapshot_merge_open(const char *dir, const struct snapshot_manifest *chain,
+                        unsigned first, unsigned end,
+                        struct snapshot_merge **out, struct err_info *info)
 {
+    unsigned n = end - first;
     struct snapshot_merge *m = calloc(1, sizeof *m + n * sizeof(struct source));
     int rv = 0;
 
-    assert(n <= SNAPSHOT_MERGE_FILES_MAX);
+    assert(first < end && end <= chain->n_files);
     if (m == NULL) {
         return err_set(info, ERR_NOMEM, "no memory to merge snapshots");
     }
     m->n = m->n_unread = n;
+    m->is_base = first == 0;
     for (unsigned i = 0; rv == 0 && i < n; i++) {
         m->unread[i] = &m->sources[i];
-        rv = open_source(&m->sources[i], dir, &files[i], info);
+        rv = open_source(&m->sources[i], dir, &chain->files[first + i], info);
     }
     if (rv == 0) {
         rv = advance(m, n, info);
@@ -130,27 +131,6 @@ int snapshot_merge_open_files(const char *dir,
     }
     *out = m;
     return 0;
-}
-
-int snapshot_merge_open(const char *dir, const struct snapshot_manifest *chain,
-                        unsigned first, unsigned end,
-                        struct snapshot_merge **out, struct err_info *info)
-{
-    int rv;
-
-    assert(first < end && end <= chain->n_files);
-    rv = snapshot_merge_open_files(dir, chain->files + first, end - first, out,
-                                   info);
-    if (rv == 0) {
-        (*out)->is_base = first == 0;
-    }
-    return rv;
-}
-
-unsigned snapshot_merge_source(const struct snapshot_merge *m)
-{
-    assert(m->has_returned);
-    return (unsigned)(m->unread[0] - m->sources);
 }
 
 const struct snapshot_meta *snapshot_merge_meta(const struct snapshot_merge *m)

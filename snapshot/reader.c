@@ -255,11 +255,6 @@ snapshot_reader_meta(const struct snapshot_reader *r)
     return &r->meta;
 }
 
-uint64_t snapshot_reader_bytes(const struct snapshot_reader *r)
-{
-    return r->size;
-}
-
 uint64_t snapshot_reader_n_records(const struct snapshot_reader *r)
 {
     return r->footer.n_records;

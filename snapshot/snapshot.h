@@ -144,7 +144,6 @@ int snapshot_reader_open(const char *path, struct snapshot_reader **out,
 const struct snapshot_meta *
 snapshot_reader_meta(const struct snapshot_reader *r);
 uint64_t snapshot_reader_n_records(const struct snapshot_reader *r);
-uint64_t snapshot_reader_bytes(const struct snapshot_reader *r);
 /* Check only the stored bytes of further blocks, and not also LZ4's checksum of
  * their content, which takes longer than decompressing them. For a caller that
  * checks the state hash of the records. */
@@ -189,15 +188,6 @@ struct snapshot_merge;
 int snapshot_merge_open(const char *dir, const struct snapshot_manifest *chain,
                         unsigned first, unsigned end,
                         struct snapshot_merge **out, struct err_info *info);
-/* The same for any files, oldest first, with all tombstones. Only their names
- * and sizes are needed. */
-enum { SNAPSHOT_MERGE_FILES_MAX = 2 * SNAPSHOT_FILES_MAX + 1 };
-int snapshot_merge_open_files(const char *dir,
-                              const struct snapshot_file *files, unsigned n,
-                              struct snapshot_merge **out,
-                              struct err_info *info);
-/* Return the position, among the merged files, of the last record's file. */
-unsigned snapshot_merge_source(const struct snapshot_merge *m);
 /* Of the newest file; borrowed until close. */
 const struct snapshot_meta *snapshot_merge_meta(const struct snapshot_merge *m);
 /* As the functions of a reader. */
@@ -275,6 +265,9 @@ int snapshot_chain_clean(const char *dir, const struct snapshot_manifest *chain,
 int snapshot_chain_set_aside(const char *dir,
                              const struct snapshot_manifest *chain,
                              const char *to_dir, struct err_info *info);
+/* Whether a base or a delta can have this name. Files with other names are
+ * never deleted or moved. */
+bool snapshot_name_is_valid(const char *name);
 /* Check that each file of m exists in dir with its size. Errors: ERR_CORRUPT,
  * those of util/file.h. */
 int snapshot_chain_check_sizes(const char *dir,

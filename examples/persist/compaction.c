@@ -1,11 +1,12 @@
-/* Compact a log automatically, and from the program's own store. */
+/* Compact a log automatically, and at once with a check of the store. */
 #include <kv_persist.h>
 
-enum { N = 100 };
+enum { N = 100, KEYS_MAX = 1000 };
 
 struct store {
-    char *values[N]; /* key-0 ... key-99 */
-    pthread_mutex_t lock;
+    int n;
+    char *keys[KEYS_MAX];
+    char *values[KEYS_MAX]; /* NULL: deleted */
 };
 
 static char *copy(const char *text)
@@ -19,52 +20,65 @@ static char *copy(const char *text)
     return out;
 }
 
+/* Returns store->n for a new key. */
+static int find(const struct store *store, const char *key)
+{
+    int i = 0;
+
+    while (i < store->n && strcmp(store->keys[i], key) != 0) {
+        i++;
+    }
+    return i;
+}
+
+static int apply(void *engine, uint8_t op, const char *key, const char *value)
+{
+    struct store *store = engine;
+    int i = find(store, key);
+
+    if (i == store->n) {
+        if (i == KEYS_MAX || (store->keys[i] = copy(key)) == NULL) {
+            return -1;
+        }
+        store->n++;
+    }
+    free(store->values[i]);
+    store->values[i] = op == WAL_OP_DEL ? NULL : copy(value);
+    return op == WAL_OP_DEL || store->values[i] != NULL ? 0 : -1;
+}
+
 static int get_all_keys(void *engine, char ***keys, int *count)
 {
     struct store *store = engine;
-    char key[32];
 
-    *keys = calloc(N, sizeof **keys); /* freed by the library */
-    *count = 0;
+    *keys = calloc(KEYS_MAX, sizeof **keys); /* freed by the library */
     if (*keys == NULL) {
         return -1;
     }
-    pthread_mutex_lock(&store->lock);
-    for (int i = 0; i < N; i++) {
-        if (store->values[i] != NULL) {
-            snprintf(key, sizeof key, "key-%d", i);
-            (*keys)[(*count)++] = copy(key);
-        }
+    for (*count = 0; *count < store->n; ++*count) {
+        (*keys)[*count] = copy(store->keys[*count]);
     }
-    pthread_mutex_unlock(&store->lock);
     return 0;
 }
 
 static int get_value(void *engine, const char *key, char **value)
 {
     struct store *store = engine;
-    int i = atoi(key + 4);
+    const char *found = store->values[find(store, key)];
 
-    pthread_mutex_lock(&store->lock);
-    *value = store->values[i] == NULL ? NULL : copy(store->values[i]);
-    pthread_mutex_unlock(&store->lock);
-    return 0;
+    *value = found == NULL ? NULL : copy(found);
+    return found != NULL && *value == NULL ? -1 : 0;
 }
 
 static int set(wal_t *wal, struct store *store, int i, const char *value)
 {
     char key[32];
-    int rv;
 
     snprintf(key, sizeof key, "key-%d", i);
-    pthread_mutex_lock(&store->lock);
-    rv = wal_append(wal, WAL_OP_SET, key, value);
-    if (rv == 0) {
-        free(store->values[i]);
-        store->values[i] = copy(value);
+    if (wal_append(wal, WAL_OP_SET, key, value) != 0) {
+        return -1;
     }
-    pthread_mutex_unlock(&store->lock);
-    return rv;
+    return apply(store, WAL_OP_SET, key, value);
 }
 
 static int count(void *engine, uint8_t op, const char *key, const char *value)
@@ -83,8 +97,8 @@ int main(void)
     int n_replayed = 0;
     wal_t wal;
 
-    pthread_mutex_init(&store.lock, NULL);
     if (wal_init(&wal, "data", 0) != 0 ||
+        wal_recover(&wal, &store, apply) != 0 ||
         wal_start_compaction(&wal, &store, get_all_keys) != 0) {
         fprintf(stderr, "%s\n", persist_errmsg());
         return 1;
@@ -109,9 +123,9 @@ int main(void)
     printf("%d operations are left of %llu, in %llu bytes\n", n_replayed,
            (unsigned long long)wal_last_seq(&wal),
            (unsigned long long)stats.compressed_log_size);
-    wal_destroy(&wal);
-    for (int i = 0; i < N; i++) {
+    for (int i = 0; i < store.n; i++) {
+        free(store.keys[i]);
         free(store.values[i]);
     }
-    return n_replayed == N ? 0 : 1;
+    return wal_destroy(&wal) == 0 && n_replayed >= N ? 0 : 1;
 }

@@ -22,8 +22,7 @@ int main(void)
             return 1;
         }
     }
-    /* Sync if a batch is not durable; then sync everything. */
-    if (wal_incremental_sync(&wal, NULL) != 0 || wal_force_sync(&wal) != 0) {
+    if (wal_incremental_sync(&wal, NULL) != 0) { /* as wal_force_sync */
         fprintf(stderr, "%s\n", persist_errmsg());
         return 1;
     }
@@ -36,6 +35,5 @@ int main(void)
     if (wal_append(&wal, WAL_OP_SET, "important", "yes") != 0) {
         return 1;
     }
-    wal_destroy(&wal);
-    return 0;
+    return wal_destroy(&wal) == 0 ? 0 : 1;
 }

@@ -124,14 +124,6 @@ static void check_together(const char *dir, const struct inject_result *result)
     struct err_info info = {0};
     persist_state_t p;
     (void)result;
-    if (together.has_failed_log) {
-        int rv = together_open(&p, in(dir, "wal"), &info);
-        persist_destroy(&p);
-        if (rv != 0 && strstr(info.message, "the snapshots cover") != NULL) {
-            /* The log alone must still be right. */
-            (void)file_unlink(in(dir, "wal/streams/MANIFEST"));
-        }
-    }
     inject_check(together_check_copy(&together, dir, &info) == 0 &&
                      together_open(&p, in(dir, "wal"), &info) == 0 &&
                      together_check(&together.log, &p, false, &info) == 0,

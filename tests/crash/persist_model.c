@@ -28,8 +28,6 @@ int persist_model_open(wal_t *wal, const char *dir, bool sync,
     static const struct wal_environment environment = {false, fast_now_ns,
                                                        NULL};
     (void)wal_set_option(NULL, WAL_OPTION_FILE_SIZE, FILE_SIZE);
-    /* No crash may look like a shorter copy. */
-    (void)wal_set_option(NULL, WAL_OPTION_STRICT_END, 1);
     memset(wal, 0, sizeof *wal);
     return wal_private_open(wal, dir, sync, &environment, &wal->wal_private,
                             info);
@@ -169,22 +167,8 @@ static int check_writer(struct persist_model *m, const uint64_t *last,
     return 0;
 }
 
-static int load_state(void *engine, FILE *f)
-{
-    struct replay *r = engine;
-    return fread(r->last[0], sizeof r->last[0], 1, f) == 1 ? 0 : -1;
-}
-
-static int load_snapshot(snapshot_t *snap, struct replay *r)
-{
-    if (snapshot_load(snap, r, load_state) != 0) {
-        return errno == ENOENT ? 0 : -1;
-    }
-    return snapshot_apply_incremental(snap, r, load_state);
-}
-
-static int check_start(struct persist_model *writers, unsigned n, wal_t *wal,
-                       snapshot_t *snap, bool range, struct err_info *info)
+int persist_model_check(struct persist_model *writers, unsigned n, wal_t *wal,
+                        bool range, struct err_info *info)
 {
     struct replay *r = calloc(1, sizeof *r); /* calls can be nested */
     int rv;
@@ -193,8 +177,7 @@ static int check_start(struct persist_model *writers, unsigned n, wal_t *wal,
     }
     r->writers = writers;
     r->n = n;
-    rv = snap == NULL ? 0 : load_snapshot(snap, r);
-    rv = api_result(rv == 0 ? wal_recover(wal, r, on_replay) : rv, info);
+    rv = api_result(wal_recover(wal, r, on_replay), info);
     if (rv == 0 && r->wrong) {
         rv = err_set(info, ERR_CORRUPT,
                      "an operation was recovered that was not appended");
@@ -204,12 +187,6 @@ static int check_start(struct persist_model *writers, unsigned n, wal_t *wal,
     }
     free(r);
     return rv;
-}
-
-int persist_model_check(struct persist_model *writers, unsigned n, wal_t *wal,
-                        bool range, struct err_info *info)
-{
-    return check_start(writers, n, wal, NULL, range, info);
 }
 
 /* ---- compaction -----------------------------------------------------------*/
@@ -331,7 +308,9 @@ int persist_model_play(struct persist_model *m, const char *dir,
         if (rv == 0) {
             rv = sync == 1 ? play_synced(m, &wal, info)
                            : play_batched(m, &wal, info);
-            wal_destroy(&wal);
+            if (wal_destroy(&wal) == 0 && rv == 0) {
+                m->durable = m->appended;
+            }
         }
     }
     return rv;
@@ -353,10 +332,24 @@ int together_open(persist_state_t *p, const char *dir, struct err_info *info)
     return rv;
 }
 
+static int load_state(void *last, FILE *f)
+{
+    return fread(last, sizeof(uint64_t), MODEL_KEYS_MAX, f) != MODEL_KEYS_MAX;
+}
+
 int together_check(struct persist_model *m, persist_state_t *p, bool range,
                    struct err_info *info)
 {
-    return check_start(m, 1, &p->wal, &p->snap, range, info);
+    static uint64_t saved[MODEL_KEYS_MAX];
+    int rv = persist_model_check(m, 1, &p->wal, range, info);
+    if (rv != 0) {
+        return rv;
+    }
+    if (snapshot_load(&p->snap, saved, load_state) != 0) {
+        return api_result(errno == ENOENT ? 0 : -1, info);
+    }
+    return api_result(snapshot_apply_incremental(&p->snap, saved, load_state),
+                      info);
 }
 
 static int save_state(void *engine, FILE *f)
@@ -407,8 +400,6 @@ int together_play(struct together_model *m, const char *root,
     (void)file_path(dir, root, "wal");
     rv = together_open(&p, dir, info);
     rv = rv == 0 ? play_snapshots(&m->log, &p, info) : rv;
-    m->has_failed_log = p.wal.wal_private != NULL &&
-                        commit_failure(p.wal.wal_private, NULL) != 0;
     m->copy = m->log;
     m->copy.durable = m->copy.appended;
     (void)file_path(dir, root, "copy");

@@ -52,15 +52,14 @@ int persist_model_play(struct persist_model *m, const char *dir,
 
 /* Open log and snapshot as persist_init does, but without threads. */
 int together_open(persist_state_t *p, const char *dir, struct err_info *info);
-/* As persist_model_check, but load the snapshot and its increments first. */
+/* As persist_model_check, and then load the snapshot and its increments. */
 int together_check(struct persist_model *m, persist_state_t *p, bool range,
                    struct err_info *info);
 /* The script for root/wal: snapshots of unsynced operations, deletions of their
  * keys, both compactions, and a backup to root/copy. */
 struct together_model {
     struct persist_model log, copy;
-    uint64_t has_copy;       /* wal_backup has succeeded */
-    uint64_t has_failed_log; /* its snapshot may then be newer */
+    uint64_t has_copy; /* wal_backup has succeeded */
 };
 int together_play(struct together_model *m, const char *root,
                   struct err_info *info);

@@ -12,7 +12,7 @@ struct sim_random steps, values;
 persist_state_t state;
 wal_t *const wal = &state.wal;
 struct map store;
-bool is_joint;
+bool is_joint, has_loaded;
 
 unsigned draw(size_t n)
 {

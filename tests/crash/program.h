@@ -22,12 +22,11 @@ enum { WAITS_MAX = 300, LIFE_S = 240 }; /* calls of host_run_ms; for a hang */
 #define EVENTS(X)                                                              \
     X(crashes)                                                                 \
     X(lost_tails)                                                              \
-    X(snapshot_starts)                                                         \
-    X(increments)                                                              \
-    X(queues)                                                                  \
-    X(short_lives)                                                             \
-    X(bounds)                                                                  \
-    X(copies) X(salvages) X(backups) X(shared_syncs) X(waiting_appends) X(loads)
+    X(refused_starts)                                                          \
+    X(wrong_stores)                                                            \
+    X(wrong_increments) X(lost_manifests) X(increments) X(queues)              \
+        X(short_lives) X(bounds) X(copies) X(salvages) X(backups)              \
+            X(shared_syncs) X(waiting_appends) X(loads)
 /* These need -f. */
 #define DISK_EVENTS(X) X(full_disks) X(small_volumes)
 
@@ -70,7 +69,8 @@ extern struct sim_random steps, values;
 extern persist_state_t state;
 extern wal_t *const wal;
 extern struct map store;
-extern bool is_joint; /* in this life */
+extern bool is_joint;   /* in this life */
+extern bool has_loaded; /* a snapshot, since the handles were opened */
 
 /* ---- program.c ---- */
 unsigned draw(size_t n);
@@ -100,7 +100,10 @@ bool try_snapshot_at(uint64_t seq, void (*before_save)(void));
 bool has_snapshots(void);
 void step_snapshot(void);
 void step_failed_snapshot(void);
-void load_snapshot(struct map *m, bool with_increments);
+/* Returns the store that was loaded; NULL: there is no snapshot. */
+struct map *load_snapshot(bool with_increments);
+void step_other_handle(void);
+void step_directories(void);
 void step_check_snapshot(void);
 void step_outdate_snapshot(void);
 

@@ -7,31 +7,39 @@
 
 /* ---- starts ---- */
 
+static void replay(void)
+{
+    static struct map found; /* no snapshot is loaded at this address */
+    memset(&found, 0, sizeof found);
+    if (wal_recover(wal, &found, map_apply) != 0) {
+        EXPECT(errno == EINVAL && is_joint && has_loaded);
+        close_handles();
+        open_handles();
+        EXPECT(wal_recover(wal, &found, map_apply) == 0);
+    }
+    EXPECT(map_equals(&found, &store));
+}
+
 void step_recover(void)
 {
-    struct map found = {.position = 0};
     unsigned way = draw(4);
-    if (is_joint && way > 0) {
-        trace(way > 1 ? "load with increments" : "load");
-        load_snapshot(&found, way > 1);
-        world->seen.snapshot_starts +=
-            found.position != 0 && get_stats().compact_seq > found.position;
-    }
+    struct map *loaded =
+        way > 1 && has_snapshots() ? load_snapshot(way > 2) : NULL;
     trace("recover");
-    EXPECT(wal_recover(wal, &found, map_apply) == 0);
-    EXPECT(map_equals(&found, &store));
+    if (loaded != NULL && wal_recover(wal, loaded, map_apply) == 0) {
+        EXPECT(map_equals(loaded, &store));
+    } else if (loaded != NULL) {
+        EXPECT(errno == EINVAL);
+        world->seen.refused_starts++;
+    }
+    replay();
 }
 
 static int open_log(int sync)
 {
-    struct map ignored;
-    int rv = is_joint ? persist_init(&state, "data", sync)
-                      : wal_init(wal, "data", sync);
-    if (rv == 0 && is_joint && p->is_copy) { /* its snapshot may not fit */
-        load_snapshot(&ignored, true);
-        rv = wal_recover(wal, &ignored, map_apply);
-    }
-    return rv;
+    has_loaded = false;
+    return is_joint ? persist_init(&state, "data", sync)
+                    : wal_init(wal, "data", sync);
 }
 
 /* Returns false if the files have no state at all. */
@@ -68,9 +76,9 @@ void open_handles(void)
     set_option(NULL, WAL_OPTION_COMPRESSION, draw(4) == 0);
     set_option(NULL, WAL_OPTION_SYNC_POLICY,
                ONE_OF(WAL_SYNC_BATCH, WAL_SYNC_INTERVAL));
-#ifndef PROGRAMS_0_9
-    set_option(NULL, WAL_OPTION_STRICT_END, p->is_strict);
-#endif
+    if (!p->is_strict) {
+        set_option(NULL, WAL_OPTION_STRICT_END, 0);
+    }
     if (open_log(sync) != 0) {
         EXPECT(p->is_copy);
         if (!salvage()) {
@@ -96,17 +104,16 @@ void close_handles(void)
 {
     trace("close");
     if (is_joint) {
-        persist_destroy(&state);
+        EXPECT(persist_destroy(&state) == 0);
     } else {
         snapshot_destroy(&state.snap);
-        wal_destroy(wal);
+        EXPECT(wal_destroy(wal) == 0);
     }
     p->durable = p->last;
 }
 
 /* ---- ends ---- */
 
-#ifndef PROGRAMS_0_9
 static void continue_on_copy(uint64_t durable)
 {
     host_crash_at(0);
@@ -126,11 +133,11 @@ void end_with_copy(void)
     static void (*const between[])(void) = {step_write,   step_write,
                                             step_sync,    step_idle,
                                             step_compact, step_snapshot};
-    /* A base that threads have overtaken is a valid state only with its log. */
-    bool is_calm = draw(2) || p->has_threads;
+    bool is_calm = draw(2);
     if (is_calm) {
+        replay(); /* may open the handles again */
         wal->compact_running = 0;
-        step_recover(); /* waits for a compaction in progress */
+        replay(); /* waits for a compaction in progress */
         step_sync();
     }
     uint64_t durable = is_calm ? p->durable : 0;
@@ -170,17 +177,6 @@ void end_with_backup(void)
     continue_on_copy(before);
     world->seen.backups++;
 }
-#else
-void end_with_copy(void)
-{
-    close_handles();
-}
-
-void end_with_backup(void)
-{
-    close_handles();
-}
-#endif
 
 void end_with_crash(void)
 {

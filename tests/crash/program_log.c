@@ -52,7 +52,8 @@ void step_write(void)
 void step_sync(void)
 {
     trace("sync");
-    EXPECT(wal_incremental_sync(wal, NULL) == 0 && wal_force_sync(wal) == 0);
+    EXPECT((draw(2) ? wal_incremental_sync(wal, NULL) : wal_force_sync(wal)) ==
+           0);
     EXPECT(wal_durable_seq(wal) == p->last);
     p->durable = p->last;
 }
@@ -73,7 +74,7 @@ static uint64_t kept_segment_bytes(void)
 
 /* No compaction is due for the last `threshold` operations. So they count, and
  * so do the values that they have replaced. Each operation can take a block of
- * the log; each key of the snapshot can leave a deletion. */
+ * the log. */
 static bool is_bounded(bool prints)
 {
     static struct map old;
@@ -89,7 +90,6 @@ static bool is_bounded(bool prints)
     }
     for (unsigned k = 0; k < MAP_KEYS; k++) {
         bytes += map_stamp_bytes(old.stamps[k]);
-        bytes += p->saved.stamps[k] != 0 ? MAP_KEY_BYTES : 0;
         n += old.stamps[k] != 0;
     }
     uint64_t chain = host_bytes("data/snapshots"), log = host_bytes("data/log");
@@ -134,16 +134,31 @@ static int list_keys(void *map, char ***keys, int *count)
     return rv;
 }
 
+/* The store is right, empty, that of the snapshot, or differs in one key. The
+ * next replay checks that the state has stayed. */
 void step_compact(void)
 {
-    trace("compact");
-    if (p->last == 0) { /* it takes a sequence number in an empty log */
-        memset(&world->ops[++p->last], 0, sizeof *world->ops);
-    } else if (draw(8) == 0) {
-        store.manner = MAP_FAILS;
+    static struct map wrong;
+    struct map *shown = draw(3) == 0 ? &wrong : &store;
+    uint64_t before = p->last;
+    unsigned way = draw(4);
+    trace(shown == &store ? "compact" : "compact with a wrong store");
+    wrong = way == 0   ? (struct map){.position = 0}
+            : way == 1 ? p->saved
+                       : store;
+    if (way > 1) {
+        wrong.stamps[draw(p->n_keys)] = way == 2 ? 0 : new_value(10);
     }
-    int rv = wal_compact_logs(wal, &store, list_keys, map_get);
-    EXPECT(store.manner == MAP_WORKS ? rv == 0 : rv != 0 && errno == ECANCELED);
+    bool differs =
+        memcmp(shown->stamps, store.stamps, sizeof store.stamps) != 0;
+    bool fails = draw(8) == 0;
+    shown->manner = fails ? MAP_FAILS : MAP_WORKS;
+    int rv = wal_compact_logs(wal, shown, list_keys, map_get);
+    int expected = fails                          ? ECANCELED
+                   : differs && p->last == before ? EINVAL
+                                                  : 0;
+    EXPECT((rv == 0 ? 0 : errno) == expected);
+    world->seen.wrong_stores += expected == EINVAL;
     store.manner = MAP_WORKS;
 }
 

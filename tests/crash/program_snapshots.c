@@ -2,6 +2,7 @@
 #include "tests/crash/program.h"
 
 #include <errno.h>
+#include <fcntl.h>
 
 static void write_and_compact(void)
 {
@@ -48,6 +49,11 @@ bool try_snapshot_at(uint64_t seq, void (*before_save)(void))
              : kind == 1
                  ? snapshot_create_at(s, hook, to, save)
                  : snapshot_create_incremental(s, hook, from, to, save_changes);
+    if (rv != 0 && kind >= 2 && errno == ERANGE) {
+        EXPECT(strstr(persist_errmsg(), "has no sequence") != NULL);
+        rv = snapshot_create_at(s, hook, to, save);
+        kind = 1;
+    }
     if (rv != 0) {
         EXPECT(errno == ENOSPC);
         p->saving = p->saved;
@@ -79,38 +85,102 @@ void step_failed_snapshot(void)
 {
     trace("failed snapshot");
     store.manner = draw(2) ? MAP_FAILS : MAP_SEEKS;
-#ifdef PROGRAMS_0_9
-    store.manner = MAP_FAILS;
-#endif
     EXPECT(!has_snapshots() ||
            (snapshot_create(&state.snap, &store, map_save) != 0 &&
             errno == ECANCELED));
     store.manner = MAP_WORKS;
 }
 
-void load_snapshot(struct map *m, bool with_increments)
+struct map *load_snapshot(bool with_increments)
 {
-    if (snapshot_load(&state.snap, m, map_load) != 0) {
+    static struct map found;
+    trace(with_increments ? "load with increments" : "load");
+    memset(&found, 0, sizeof found);
+    if (snapshot_load(&state.snap, &found, map_load) != 0) {
         EXPECT(errno == ENOENT);
-    } else if (with_increments) {
-        EXPECT(snapshot_apply_incremental(&state.snap, m, map_load) == 0);
+        return NULL;
     }
+    has_loaded = true;
+    EXPECT(!with_increments ||
+           snapshot_apply_incremental(&state.snap, &found, map_load) == 0);
+    return &found;
 }
 
 void step_check_snapshot(void)
 {
-    struct map found = {.position = 0};
+    static const struct map none;
     if (has_snapshots() && !p->needs_snapshot) {
-        trace("check the snapshot");
-        load_snapshot(&found, true);
-        if (found.position == p->saving.position &&
-            memcmp(found.stamps, p->saving.stamps, sizeof found.stamps) == 0) {
+        const struct map *found = load_snapshot(true);
+        found = found != NULL ? found : &none;
+        if (found->position == p->saving.position &&
+            memcmp(found->stamps, p->saving.stamps, sizeof none.stamps) == 0) {
             p->saved = p->saving;
         }
-        EXPECT(found.position == p->saved.position);
-        EXPECT(map_equals(&found, &p->saved));
+        EXPECT(found->position == p->saved.position);
+        EXPECT(map_equals(found, &p->saved));
         p->saving = p->saved;
     }
+}
+
+static const char *snapshot_dir(void)
+{
+    return is_joint ? "data/streams" : "separate";
+}
+
+/* A second handle adds an increment after a gap, and follows the snapshot with
+ * or without loading it. */
+void step_other_handle(void)
+{
+    static struct map found;
+    snapshot_t other;
+    if (!has_snapshots()) {
+        return;
+    }
+    step_snapshot();
+    trace("other handle");
+    uint64_t from = p->saved.position + 1;
+    EXPECT(snapshot_init(&other, snapshot_dir()) == 0);
+    EXPECT(snapshot_create_incremental(&other, &store, from, from + 1,
+                                       map_save_changes) != 0 &&
+           errno == ERANGE);
+    memset(&found, 0, sizeof found);
+    EXPECT(draw(3) == 0 || snapshot_load(&other, &found, map_load) == 0);
+    for (unsigned n = draw(3); n > 0; n--) {
+        step_write();
+        step_snapshot();
+    }
+    if (snapshot_apply_incremental(&other, &found, map_load) == 0) {
+        EXPECT(map_equals(&found, &p->saved));
+    } else {
+        EXPECT(errno == ERANGE);
+        world->seen.wrong_increments++;
+    }
+    snapshot_destroy(&other);
+}
+
+/* Choose the log's folder for snapshots, keep a file among the snapshots, and
+ * lose their manifest for a while. */
+void step_directories(void)
+{
+    static struct map found;
+    char mine[64], manifest[64];
+    snapshot_t inside;
+    trace("directories");
+    EXPECT(snapshot_init(&inside, "data/snapshots") != 0 && errno == EINVAL);
+    if (!has_snapshots()) {
+        return;
+    }
+    snprintf(mine, sizeof mine, "%s/base-config.json", snapshot_dir());
+    snprintf(manifest, sizeof manifest, "%s/MANIFEST", snapshot_dir());
+    EXPECT(close(creat(mine, 0600)) == 0);
+    step_snapshot();
+    host_crash_at(0);
+    EXPECT(unlink(mine) == 0 && rename(manifest, "lost") == 0);
+    EXPECT(snapshot_load(&state.snap, &found, map_load) != 0 &&
+           errno == EBADMSG);
+    EXPECT(rename("lost", manifest) == 0);
+    step_check_snapshot();
+    world->seen.lost_manifests++;
 }
 
 /* The steps that can bring deleted keys back, in their order. */

@@ -5,6 +5,8 @@
  * round; order_last_round then reads it from the log. */
 #include "tests/crash/program.h"
 
+#include <errno.h>
+
 enum { WRITERS_MAX = 8 };
 
 static struct writer {
@@ -64,8 +66,7 @@ static void end_round(void)
     p->durable = p->last;
 }
 
-/* The header lets save miss an operation whose append has not returned. That is
- * certain only while no write has reached the disk. */
+/* While no write has reached the disk, no append may have returned. */
 static void before_save(void)
 {
     unsigned n_returned = 0;
@@ -98,6 +99,10 @@ void step_writers(void)
         begin_round(first_key, n);
         if (saves && n_rounds == 0) {
             EXPECT(try_snapshot_at(draw(2) ? before : p->last, before_save));
+        }
+        if (n_rounds == 1 && draw(2) == 0) { /* the store lacks the round */
+            EXPECT(wal_compact_logs(wal, &store, map_keys, map_get) == 0 ||
+                   errno == EINVAL);
         }
         end_round();
         world->seen.shared_syncs += get_stats().sync_ops - n_syncs < n;

@@ -5,15 +5,15 @@
  * -f also fills or shrinks the disk, which needs the right to mount; -v prints
  * each step.
  * A seed fixes the kind of program and its steps, but not the timing of the
- * library's threads. Only kv_persist.h is used; define PROGRAMS_0_9 to link
- * with that release.
+ * library's threads. Only kv_persist.h is used.
  *
- * A program has several lives. Each is a process that starts in one of the
- * allowed ways and takes random steps. It closes, crashes or leaves a copy of
- * its directory, on which the next life starts. The checks:
+ * A program has several lives. Each is a process that takes random
+ * steps, also such as the header advises against. It closes, crashes or leaves
+ * a copy of its directory, on which the next life starts. The checks:
  *
  *   - a start gives the state after wal_last_seq operations, which include all
  *     that were durable
+ *   - a wrong store, start, increment or directory is refused or does no harm
  *   - the snapshot is the last one that was created
  *   - the directory is bounded by the live data (is_bounded)
  *   - a program with little data continues on a full disk or a small volume
@@ -47,6 +47,8 @@ static void live(bool is_last)
                                           step_snapshot,
                                           step_snapshot,
                                           step_check_snapshot,
+                                          step_other_handle,
+                                          step_directories,
                                           step_sync,
                                           step_idle,
                                           step_idle,

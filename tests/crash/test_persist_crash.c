@@ -25,7 +25,6 @@ struct world {
     struct persist_model model;
     wal_t wal;
     bool is_open;
-    bool has_noop; /* the first entry is no operation of the model */
     uint64_t n_crashes, n_appends, n_compactions, n_lost;
 };
 
@@ -67,7 +66,6 @@ static void step_compact(struct world *w)
         rv = persist_model_merge(&w->wal, (unsigned)below(&w->sim, n_files),
                                  &info);
     } else {
-        w->has_noop = w->has_noop || w->model.appended == 0;
         rv = persist_model_compact(&w->model, &w->wal, &info);
     }
     expect(w, rv, &info);
@@ -99,7 +97,6 @@ static void step(struct world *w)
         tick(w->wal.wal_private);
     }
     durable = commit_durable_seq(w->wal.wal_private);
-    durable -= durable > 0 && w->has_noop;
     assert_true(durable <= w->model.appended);
     if (!w->sim.disk.frozen && durable > w->model.durable) {
         w->model.durable = durable;
@@ -144,9 +141,7 @@ static void check(struct world *w)
     struct err_info info = {0};
     uint64_t appended = w->model.appended;
     uint64_t last = wal_last_seq(&w->wal);
-    w->has_noop = w->has_noop && last > 0;
     expect(w, persist_model_check(&w->model, 1, &w->wal, true, &info), &info);
-    last -= w->has_noop;
     if (last < w->model.durable || last > w->model.appended) {
         fail_msg("seed %llu: the last of %llu operations has the state of "
                  "%llu to %llu",

@@ -109,11 +109,6 @@ static void test_full_disk_compaction_frees_space(void **state)
     small_disk_relieve(&disk);
 }
 
-/* A store that is larger than the disk. */
-struct large_store {
-    uint64_t left_least; /* free on the disk when a value was asked for */
-};
-
 static int many_keys(void *engine, char ***keys, int *count)
 {
     (void)engine;
@@ -130,11 +125,8 @@ static int many_keys(void *engine, char ***keys, int *count)
 
 static int large_value(void *engine, const char *key, char **value)
 {
-    struct large_store *s = engine;
     unsigned random = (unsigned)strtoul(key + 4, NULL, 10) + 1;
-    uint64_t left = 0;
-    assert_int_equal(file_free_bytes(disk.dir.path, &left), 0);
-    s->left_least = left < s->left_least ? left : s->left_least;
+    (void)engine;
     *value = malloc(20001);
     assert_non_null(*value);
     for (size_t i = 0; i < 20000; i++) {
@@ -145,27 +137,53 @@ static int large_value(void *engine, const char *key, char **value)
     return 0;
 }
 
+/* Append 20,000 random bytes. */
+static int append_random(wal_t *wal, unsigned i)
+{
+    char key[32];
+    char *value;
+    int rv;
+    snprintf(key, sizeof key, "key-%u", i);
+    (void)large_value(NULL, key, &value);
+    rv = wal_append(wal, WAL_OP_SET, key, value);
+    free(value);
+    return rv;
+}
+
+/* A segment that cannot be completed would return its space. */
+static void await_jobs(wal_t *wal)
+{
+    struct wal_private *w = wal->wal_private;
+    for (unsigned i = 0, n_open = 1; n_open > 0; i++) {
+        assert_true(i < POLLS_MAX);
+        usleep(POLL_US);
+        pthread_mutex_lock(&w->lock);
+        n_open = w->service.n_open;
+        pthread_mutex_unlock(&w->lock);
+    }
+}
+
 /* A base that does not fit is abandoned while appends still have space. */
 static void test_full_disk_manual_compaction_fails(void **state)
 {
     const char *path = temp_dir_path(&disk.dir, "manual");
-    struct large_store s = {UINT64_MAX};
+    uint64_t left = 0;
     wal_t wal;
-    int rv = 0;
     (void)state;
     assert_int_equal(wal_set_option(NULL, WAL_OPTION_FILE_SIZE, 1024 * 1024),
                      0);
     assert_int_equal(wal_init(&wal, path, 1), 0);
-    for (unsigned i = 0; i < 2 * KEYS; i++) {
-        append_big(&wal, i, &rv);
-        assert_int_equal(rv, 0);
+    for (unsigned i = 0; i < 100; i++) {
+        assert_int_equal(append_random(&wal, i), 0);
     }
-    assert_int_equal(wal_compact_logs(&wal, &s, many_keys, large_value), -1);
+    await_jobs(&wal);
+    small_disk_leave(&disk, 1024 * 1024);
+    assert_int_equal(wal_compact_logs(&wal, NULL, many_keys, large_value), -1);
     assert_int_equal(errno, ENOSPC);
-    assert_true(s.left_least >= 256 * 1024 && s.left_least < UINT64_MAX);
-    check_big(&wal, 2 * KEYS);
-    append_big(&wal, 2 * KEYS, &rv);
-    assert_int_equal(rv, 0);
+    assert_int_equal(file_free_bytes(disk.dir.path, &left), 0);
+    assert_true(left >= 256 * 1024);
+    assert_int_equal(append_random(&wal, 100), 0);
+    small_disk_relieve(&disk);
     wal_destroy(&wal);
     temp_dir_remove_path(path);
 }
@@ -199,7 +217,7 @@ test_full_disk_manual_compaction_of_small_base_succeeds(void **state)
                      0);
     assert_int_equal(wal_init(&wal, path, 1), 0);
     assert_int_equal(wal_append(&wal, WAL_OP_SET, "key", "value"), 0);
-    small_disk_leave(&disk, 320 * 1024);
+    small_disk_leave(&disk, 400 * 1024);
     assert_int_equal(wal_compact_logs(&wal, NULL, one_key, small_value), 0);
     wal_destroy(&wal);
     small_disk_relieve(&disk);
@@ -283,33 +301,6 @@ static int reserve_teardown(void **state)
     return 0;
 }
 
-/* Append 20,000 random bytes. */
-static int append_random(wal_t *wal, unsigned i)
-{
-    struct large_store s = {0};
-    char key[32];
-    char *value;
-    int rv;
-    snprintf(key, sizeof key, "key-%u", i);
-    (void)large_value(&s, key, &value);
-    rv = wal_append(wal, WAL_OP_SET, key, value);
-    free(value);
-    return rv;
-}
-
-/* A segment that cannot be completed would return its space. */
-static void await_jobs(wal_t *wal)
-{
-    struct wal_private *w = wal->wal_private;
-    for (unsigned i = 0, n_open = 1; n_open > 0; i++) {
-        assert_true(i < POLLS_MAX);
-        usleep(POLL_US);
-        pthread_mutex_lock(&w->lock);
-        n_open = w->service.n_open;
-        pthread_mutex_unlock(&w->lock);
-    }
-}
-
 static void compact_on_full_disk(wal_t *wal)
 {
     struct err_info info;
@@ -359,6 +350,12 @@ static void test_reserve_grows_and_shrinks_with_the_data(void **state)
         compact_on_full_disk(wal);
     }
     await_reserve(16 * MIB, 16 * MIB);
+    for (unsigned i = 0; i < 320; i++) {
+        char key[32];
+        snprintf(key, sizeof key, "key-%u", i);
+        assert_int_equal(wal_append(wal, WAL_OP_DEL, key, NULL), 0);
+    }
+    assert_int_equal(wal_append(wal, WAL_OP_SET, "key", "value"), 0);
     assert_int_equal(wal_compact_logs(wal, NULL, one_key, small_value), 0);
     await_reserve(LEAST, LEAST);
     assert_int_equal(append_random(wal, 0), 0);
@@ -402,6 +399,7 @@ static void test_reserve_of_an_older_release_is_counted_and_cut(void **state)
     wal_t *wal = *state;
     persist_stats_t stats;
     struct file *f;
+    assert_int_equal(wal_append(wal, WAL_OP_SET, "key", "value"), 0);
     assert_int_equal(wal_compact_logs(wal, NULL, one_key, small_value), 0);
     wal_destroy(wal);
     assert_int_equal(
@@ -469,9 +467,17 @@ static int uniform_value(void *engine, const char *key, char **value)
 static void test_reserve_suffices_for_a_base_that_compresses(void **state)
 {
     wal_t *wal = *state;
+    char key[32], *value;
+    (void)uniform_value(NULL, "", &value);
+    for (int i = 0; i < 2000; i++) {
+        snprintf(key, sizeof key, "key-%05d", i);
+        assert_int_equal(wal_append(wal, WAL_OP_SET, key, value), 0);
+    }
     assert_int_equal(wal_compact_logs(wal, NULL, many_keys, uniform_value), 0);
+    assert_int_equal(wal_append(wal, WAL_OP_SET, key, value), 0);
+    free(value);
     await_jobs(wal);
-    assert_int_equal(reserve_size(), LEAST);
+    await_reserve(LEAST, LEAST);
     small_disk_leave(&disk, 0);
     assert_int_equal(wal_compact_logs(wal, NULL, many_keys, uniform_value), 0);
 }

@@ -1,5 +1,5 @@
 /* Fuzzes the formats of the embedding library: operations in log entries,
- * samples, marks and stream headers. Input that begins with the magic of a
+ * samples and stream headers. Input that begins with the magic of a
  * stream header is a header; else the first byte selects the format. Stream
  * headers are put into the files of an otherwise valid chain; the library must
  * read them or report an error. */
@@ -11,7 +11,6 @@
 #include "persist/entry.h"
 #include "persist/kv_persist.h"
 #include "persist/live.h"
-#include "persist/marks.h"
 #include "persist/stream_header.h"
 #include "util/file.h"
 #include "snapshot/snapshot.h"
@@ -176,7 +175,6 @@ static void fuzz_configuration(const uint8_t *data, size_t size)
     chain.n_files = 1;
     chain.configuration = (void *)(uintptr_t)data;
     chain.configuration_size = size;
-    (void)marks_last(&chain, chain.cluster_id);
     live_decode(&chain, &live);
     live_update(&live, 1, true, size);
     CHECK(live_encode(&live, chain.files, again) == 32 + 12 * live.n_keys);

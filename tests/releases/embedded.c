@@ -3,8 +3,8 @@
  *   embedded write DIR      fill a log and a snapshot chain
  *   embedded compress DIR   the same, with a compressed log
  *   embedded read DIR       print what they hold
- *   embedded mark DIR       delete keys of the snapshots, and compact the log
- *   embedded resume DIR     print the snapshots, and the replay over them */
+ *   embedded compact DIR    compact the log of `embedded-marked`
+ *   embedded resume DIR     print the snapshots, and try a replay over them */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -73,19 +73,6 @@ static void write_all(persist_state_t *s)
     must(snapshot_create_incremental(&s->snap, NULL, 1, 5, save_changes));
 }
 
-static void write_marked(persist_state_t *s)
-{
-    must(wal_append(&s->wal, WAL_OP_SET, "compacted", "compacted"));
-    must(wal_append(&s->wal, WAL_OP_SET, "in-base", "1"));
-    must(snapshot_create_at(&s->snap, NULL, 2, save));
-    must(wal_append(&s->wal, WAL_OP_SET, "in-increment", "1"));
-    must(snapshot_create_incremental(&s->snap, NULL, 2, 3, save_changes));
-    must(wal_append(&s->wal, WAL_OP_DEL, "in-base", NULL));
-    must(wal_append(&s->wal, WAL_OP_DEL, "in-increment", NULL));
-    must(wal_compact_logs(&s->wal, NULL, get_keys, get_value));
-    must(wal_append(&s->wal, WAL_OP_SET, "later", "1"));
-}
-
 static int print_operation(void *engine, uint8_t op, const char *key,
                            const char *value)
 {
@@ -115,8 +102,9 @@ int main(int argc, char **argv)
         must(wal_set_option(NULL, WAL_OPTION_COMPRESSION, 1));
     }
     must(persist_init(&s, argv[2], 0));
-    if (strcmp(argv[1], "mark") == 0) {
-        write_marked(&s);
+    if (strcmp(argv[1], "compact") == 0) {
+        must(wal_append(&s.wal, WAL_OP_DEL, "later", NULL));
+        must(wal_compact_logs(&s.wal, NULL, get_keys, get_value));
     } else if (strcmp(argv[1], "resume") == 0) {
         must(snapshot_load(&s.snap, NULL, print_stream));
         must(snapshot_apply_incremental(&s.snap, NULL, print_stream));
@@ -129,6 +117,6 @@ int main(int argc, char **argv)
         must(snapshot_load(&s.snap, NULL, print_stream));
         must(snapshot_apply_incremental(&s.snap, NULL, print_stream));
     }
-    persist_destroy(&s);
+    must(persist_destroy(&s));
     return 0;
 }

@@ -324,7 +324,7 @@ def freeze_embedded(top, scratch):
         segments = compression.list_segments(CTL, top / name)
         assert any(s['compressed_frames'] for s in segments) == (verb == 'compress'), segments
         found[name] = run(program, 'read', top / name).stdout.splitlines()
-    return found | {'embedded-marked': marks.freeze_library(program, top / 'embedded-marked')}
+    return found
 
 
 def freeze_data(scratch):

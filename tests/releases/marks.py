@@ -1,4 +1,4 @@
-"""Files whose marks decide a result: the histories of backups, and the library's snapshots."""
+"""Files whose marks decide a result: the histories of backups, and salvages."""
 import shutil
 import time
 
@@ -11,8 +11,6 @@ HOUR_S = 3600
 # By folder: the marks of its last history.
 KINDS = {'filled': ['DOUBTFUL', 'FILLED-*'], 'ranked': ['CONFIRMED', 'RANK-*'],
          'returned': ['DOUBTFUL', 'REPLACED']}
-LISTS = 'snapshots/keys-*.lz4'
-DELETED = {'in-base', 'in-increment'}  # by embedded.c
 
 
 def start(cluster, env=None):
@@ -110,14 +108,3 @@ def freeze(programs, top, scratch):
             assert any((folder / kind / last).glob(mark)), f'{kind} lacks {mark}'
     with Cluster(programs, folder / 'salvaged', NET, n_nodes=1) as cluster:
         return expected | {'salvaged': freeze_salvaged(cluster)}
-
-
-def freeze_library(program, directory):
-    """Return what a replay over the program's snapshot prints."""
-    run(program, 'mark', directory)
-    assert len([*directory.glob(LISTS)]) == len(DELETED)
-    for name, magic in ('streams', b'CKVMARK1'), ('snapshots', b'CKVLIVE1'):
-        assert magic in (directory / name / 'MANIFEST').read_bytes()
-    lines = run(program, 'resume', directory).stdout.splitlines()
-    assert {line.split()[1] for line in lines if line.startswith('2 ')} == DELETED, lines
-    return lines

@@ -475,18 +475,22 @@ class ReleaseWithSuccessors(ReleaseWithVolumes):
 
 
 class ReleaseWithMarks(ReleaseWithSuccessors):
-    def test_replay_over_an_embedded_snapshot_deletes_the_listed_keys(self):
-        done = run(EMBEDDED, 'resume', self.dir / 'embedded-marked')
-        self.assertEqual(done.stdout.splitlines(), self.expected['embedded-marked'])
-
-    def test_replay_over_an_embedded_snapshot_without_its_lists_is_refused(self):
-        """Only the marks and the sample together show that lists are missing."""
-        directory = shutil.copytree(self.unchanged / 'embedded-marked', self.dir / 'unlisted')
-        for path in directory.glob(marks.LISTS):
-            path.unlink()
+    def test_embedded_log_with_marks_is_read_and_compacted(self):
+        if 'embedded-marked' not in self.expected:
+            return  # only 1.0 and 1.1 wrote marks
+        directory = self.dir / 'embedded-marked'
+        frozen = self.expected['embedded-marked']
+        streams = [line for line in frozen if not line[0].isdigit()]
+        keys = [line for line in frozen if line.startswith('1 ')]
+        self.assertEqual(run(EMBEDDED, 'read', directory).stdout.splitlines(),
+                         [*keys, 'last 6', *streams])
         done = run(EMBEDDED, 'resume', directory, check=False)
-        self.assertEqual(done.returncode, 1, done)
-        self.assertIn('changes 2 to 3', done.stdout)
+        self.assertEqual((done.returncode, done.stdout.splitlines()), (1, streams), done)
+        self.assertTrue([*directory.glob('snapshots/keys-*')])
+        run(EMBEDDED, 'compact', directory)
+        self.assertFalse([*directory.glob('snapshots/keys-*')])
+        self.assertEqual(run(EMBEDDED, 'read', directory).stdout.splitlines(),
+                         [keys[0], 'last 7', *streams])
 
     def open_marks(self, kind):
         """Return a backup, and the names and contents of its last two histories."""

@@ -5,8 +5,8 @@
 
 #include "cli/inspect/log_walk.h"
 #include "persist/internal.h"
+#include "persist/stream_manifest.h"
 #include "raftlog/recover.h"
-#include "util/number.h"
 
 enum { HEADS, TAILS }; /* databases */
 enum { NODE_ID = 1 };
@@ -36,15 +36,6 @@ static int check_chain(struct check *c, const char *dir, const char *name,
         rv = snapshot_file_verify(path, &c->chain.files[i], id, c->info);
     }
     return rv;
-}
-
-/* A list of keys (persist/marks.h). */
-static int check_list(void *check, const char *name)
-{
-    struct check *c = check;
-    return strstr(name, "keys-") == name
-               ? salvage_library_apply_file(NULL, c->folder, name, c->info)
-               : 0;
 }
 
 static void note_end(void *last, const struct log_segment *s, uint64_t offset,
@@ -85,18 +76,17 @@ int salvage_library_check(const char *dir, const struct identity *id,
     memcpy(options.cluster_id, id->cluster_id, sizeof options.cluster_id);
     int rv =
         check_chain(&c, dir, WAL_STREAMS, (const uint8_t *)STREAM_CLUSTER_ID);
-    uint64_t needed = marks_last(&c.chain, id->cluster_id);
+    if (rv == 0 && c.chain.n_files == 0) {
+        rv = stream_manifest_check_missing(c.folder, info);
+    }
     rv = rv == 0 ? check_chain(&c, dir, "snapshots", id->cluster_id) : rv;
     if (rv == 0 && c.chain.n_files > 0) {
         cover.index = c.chain.files[c.chain.n_files - 1].to;
         options.must_exist = true;
     }
-    if (rv == 0 && !file_is_missing(dir, "snapshots")) {
-        rv = file_list(c.folder, check_list, &c);
-    }
     snapshot_manifest_clear(&c.chain);
     rv = rv == 0 ? recover_check(dir, &options, info) : rv;
-    return rv == 0 ? check_end(dir, number_max(needed, cover.index), info) : rv;
+    return rv == 0 ? check_end(dir, cover.index, info) : rv;
 }
 
 /* ---- the state ---- */

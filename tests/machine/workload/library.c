@@ -176,7 +176,6 @@ static unsigned check(const char *dir, const char *name)
     unsigned saved = 0;
     persist_state_t p;
 
-    set(WAL_OPTION_STRICT_END, 1);
     open_log(&p, dir, true);
     model_print_reach(name);
     if (snapshot_load(&p.snap, &saved, load) == 0) {

@@ -13,7 +13,6 @@ enum { PROGRAM_KEYS = 4000 };
 struct program {
     persist_state_t p;
     bool exists[PROGRAM_KEYS];
-    unsigned n_deletions; /* in the last replay */
     /* Called once: by save after it has written, or before keys are listed. */
     void (*hook)(struct program *g);
 };
@@ -73,7 +72,6 @@ static inline int program_apply(void *engine, uint8_t op, const char *key,
     struct program *g = engine;
     (void)value;
     g->exists[strtoul(key, NULL, 10)] = op != WAL_OP_DEL;
-    g->n_deletions += op == WAL_OP_DEL;
     return 0;
 }
 
@@ -94,7 +92,8 @@ static inline int program_get_keys(void *engine, char ***keys, int *count)
 static inline int program_get_value(void *engine, const char *key, char **value)
 {
     (void)engine;
-    *value = strdup(key);
+    (void)key;
+    *value = strdup("v");
     return 0;
 }
 
@@ -116,23 +115,16 @@ static inline void program_merge(struct program *g)
     compact_leave(w);
 }
 
-/* Close the program and start it from dir, in both ways. Each must give the
- * store that it has now. */
+/* Close the program and start it from dir. That must give the store that it has
+ * now. */
 static inline void program_restart(struct program *g, const char *dir)
 {
     struct program before = *g;
-    persist_destroy(&g->p);
+    program_ok(persist_destroy(&g->p));
     program_open(g, dir);
-    for (int loads = 0; loads < 2; loads++) {
-        memset(g->exists, 0, sizeof g->exists);
-        g->n_deletions = 0;
-        if (loads) {
-            program_ok(snapshot_load(&g->p.snap, g, program_load));
-            program_ok(snapshot_apply_incremental(&g->p.snap, g, program_load));
-        }
-        program_ok(wal_recover(&g->p.wal, g, program_apply));
-        assert_memory_equal(g->exists, before.exists, sizeof g->exists);
-    }
+    memset(g->exists, 0, sizeof g->exists);
+    program_ok(wal_recover(&g->p.wal, g, program_apply));
+    assert_memory_equal(g->exists, before.exists, sizeof g->exists);
 }
 
 #endif

@@ -7,6 +7,7 @@ static char copy[FILE_PATH_MAX];
 static struct program *begin(const struct fixture *x)
 {
     (void)file_path(copy, x->dir.path, "copy");
+    program_ok(wal_set_option(NULL, WAL_OPTION_STRICT_END, 1));
     memset(&program, 0, sizeof program);
     program_open(&program, x->path);
     program_change(&program, WAL_OP_SET, 0, 100);
@@ -48,6 +49,9 @@ static void test_backup_has_snapshot_and_sequences(void **state)
     program_restart(g, copy);
     assert_int_equal(wal_last_seq(&g->p.wal), 150);
     assert_false(was_short(&g->p.wal));
+    struct program saved = {0};
+    program_ok(snapshot_load(&g->p.snap, &saved, program_load));
+    assert_true(saved.exists[0]);
     program_change(g, WAL_OP_SET, 0, 1);
     program_restart(g, copy);
     persist_destroy(&g->p);
@@ -196,46 +200,6 @@ static void test_backup_file_copy_continues_after_a_newer_base(void **state)
     persist_destroy(&program.p);
 }
 
-/* Only the log has the store of the program, until there is a new snapshot. */
-static void expect_unfit(void)
-{
-    struct program other = {0};
-    program_change(&program, WAL_OP_SET, 200, 300);
-    program_merge(&program);
-    persist_destroy(&program.p);
-    program_open(&program, copy);
-    program_ok(wal_recover(&program.p.wal, &other, program_apply));
-    assert_memory_equal(other.exists, program.exists, sizeof other.exists);
-    program_ok(snapshot_load(&program.p.snap, &other, program_load));
-    assert_int_equal(wal_recover(&program.p.wal, &other, program_apply), -1);
-    assert_int_equal(errno, EBADMSG);
-    program_snapshot(&program);
-    program_restart(&program, copy);
-    persist_destroy(&program.p);
-}
-
-static void
-test_backup_file_copy_with_a_newer_snapshot_is_reported(void **state)
-{
-    copy_log_first(*state, program_snapshot);
-    expect_refused(true);
-    memset(program.exists + 100, 0, 10);
-    program_open(&program, copy);
-    assert_true(was_short(&program.p.wal));
-    expect_unfit();
-}
-
-static void test_backup_file_copy_without_a_list_is_reported(void **state)
-{
-    struct program *g = begin(*state);
-    program_change(g, WAL_OP_DEL, 0, 50);
-    program_merge(g);
-    persist_destroy(&g->p);
-    shell(*state, "mv data copy && rm copy/snapshots/keys-*");
-    program_open(g, copy);
-    expect_unfit();
-}
-
 static void test_backup_snapshot_of_another_log_is_loaded(void **state)
 {
     struct program *g = begin(*state);
@@ -244,7 +208,6 @@ static void test_backup_snapshot_of_another_log_is_loaded(void **state)
     program_open(g, copy);
     assert_false(was_short(&g->p.wal));
     program_ok(snapshot_load(&g->p.snap, g, program_load));
-    program_ok(wal_recover(&g->p.wal, g, program_apply));
     persist_destroy(&g->p);
 }
 
@@ -269,8 +232,6 @@ int main(void)
         fixture_test(test_backup_during_callbacks_succeeds),
         fixture_test(test_backup_shorter_file_copy_is_reported_once),
         fixture_test(test_backup_file_copy_continues_after_a_newer_base),
-        fixture_test(test_backup_file_copy_with_a_newer_snapshot_is_reported),
-        fixture_test(test_backup_file_copy_without_a_list_is_reported),
         fixture_test(test_backup_snapshot_of_another_log_is_loaded),
         fixture_test(test_backup_copy_without_newest_segment_is_rejected),
     };

@@ -331,7 +331,6 @@ static int get_one(void *engine, const char *key, char **value)
     return 0;
 }
 
-/* An empty log gets a no-op entry before its first base. */
 static void
 test_commit_append_during_the_first_base_survives_restart(void **state)
 {

@@ -93,7 +93,7 @@ static persist_stats_t stats_of(struct fixture *x)
     return stats;
 }
 
-static void test_compact_manual_stores_keys_of_the_callbacks(void **state)
+static void test_compact_manual_stores_each_key_once(void **state)
 {
     struct fixture *x = *state;
     struct store s = {.n = 100, .round = 3};
@@ -119,45 +119,46 @@ static void test_compact_manual_stores_keys_of_the_callbacks(void **state)
     fixture_check_op(x, 101, WAL_OP_DEL, "key-000000", NULL);
 }
 
-static void test_compact_manual_replaces_the_former_base(void **state)
+static void test_compact_manual_drops_deleted_keys(void **state)
 {
     struct fixture *x = *state;
     struct store s = {.n = 50, .round = 1, .skip_odd = true};
     fixture_open(x, 0);
-    set_rounds(x, 60, 1);
-    assert_int_equal(wal_compact_logs(&x->wal, &s, list_keys, get_value), 0);
-    fixture_recover(x);
-    assert_int_equal(x->n_ops, 25);
-    s.n = 10;
-    s.skip_odd = false;
-    assert_int_equal(wal_compact_logs(&x->wal, &s, list_keys, get_value), 0);
-    fixture_reopen(x, 0);
-    fixture_recover(x);
-    assert_int_equal(x->n_ops, 10);
-    s.n = 0;
-    assert_int_equal(wal_compact_logs(&x->wal, &s, list_keys, get_value), 0);
-    fixture_recover(x);
-    assert_int_equal(x->n_ops, 0);
+    set_rounds(x, 50, 1);
+    compact_or_fail(x);
+    for (unsigned first = 2; first-- > 0; s.n = 0) {
+        for (unsigned i = first; i < 50; i += 2) {
+            char key[32];
+            snprintf(key, sizeof key, "key-%06u", i);
+            assert_int_equal(wal_append(&x->wal, WAL_OP_DEL, key, NULL), 0);
+        }
+        assert_int_equal(wal_compact_logs(&x->wal, &s, list_keys, get_value),
+                         0);
+        assert_int_equal(x->wal.wal_private->compaction.chain.n_files, 1);
+        fixture_reopen(x, 0);
+        fixture_recover(x);
+        assert_int_equal(x->n_ops, 25 * first);
+    }
 }
 
 static void test_compact_manual_of_an_empty_log_succeeds(void **state)
 {
     struct fixture *x = *state;
-    struct store s = {.n = 5, .round = 1};
+    struct store s = {.n = 0};
     fixture_open(x, 1);
     assert_int_equal(wal_compact_logs(&x->wal, &s, list_keys, get_value), 0);
     fixture_reopen(x, 1);
     fixture_recover(x);
-    assert_int_equal(x->n_ops, 5);
+    assert_int_equal(x->n_ops, 0);
     fixture_set(x, "a", "1");
     fixture_recover(x);
-    assert_int_equal(x->n_ops, 6);
+    assert_int_equal(x->n_ops, 1);
 }
 
-static void test_compact_manual_failing_callback_changes_nothing(void **state)
+static void test_compact_manual_failing_callback_keeps_the_state(void **state)
 {
     struct fixture *x = *state;
-    struct store s = {.n = 20, .round = 1, .keys_fail = true};
+    struct store s = {.n = 20, .round = 2, .keys_fail = true};
     fixture_open(x, 1);
     set_rounds(x, 20, 2);
     for (int i = 0; i < 2; i++) {
@@ -165,7 +166,7 @@ static void test_compact_manual_failing_callback_changes_nothing(void **state)
                          -1);
         assert_int_equal(errno, ECANCELED);
         fixture_recover(x);
-        assert_int_equal(x->n_ops, 40);
+        check_state(x, 20, 2);
         s.keys_fail = false;
         s.value_fails_at = 7;
     }
@@ -174,50 +175,6 @@ static void test_compact_manual_failing_callback_changes_nothing(void **state)
     assert_int_equal(wal_compact_logs(&x->wal, &s, NULL, get_value), -1);
     assert_int_equal(wal_compact_logs(&x->wal, &s, list_keys, NULL), -1);
     assert_int_equal(wal_start_compaction(&x->wal, &s, NULL), -1);
-}
-
-/* Another thread of the program works between two values. */
-static void *append_two(void *arg)
-{
-    struct fixture *x = arg;
-    fixture_set(x, "a", "new");
-    fixture_set(x, "b", "new");
-    return NULL;
-}
-
-static int list_a_and_b(void *engine, char ***keys, int *count)
-{
-    (void)engine;
-    *keys = calloc(2, sizeof **keys);
-    (*keys)[0] = strdup("a");
-    (*keys)[1] = strdup("b");
-    *count = 2;
-    return 0;
-}
-
-static int get_changing_value(void *engine, const char *key, char **value)
-{
-    pthread_t thread;
-    if (key[0] == 'b') {
-        assert_int_equal(pthread_create(&thread, NULL, append_two, engine), 0);
-        pthread_join(thread, NULL);
-    }
-    *value = strdup(key[0] == 'b' ? "new" : "old");
-    return 0;
-}
-
-/* The base holds a=old and b=new, so a=new must survive a crash too. */
-static void test_compact_manual_syncs_what_its_callbacks_saw(void **state)
-{
-    struct fixture *x = *state;
-    fixture_open(x, 0);
-    fixture_set(x, "a", "old");
-    fixture_set(x, "b", "old");
-    assert_int_equal(
-        wal_compact_logs(&x->wal, x, list_a_and_b, get_changing_value), 0);
-    assert_int_equal(wal_durable_seq(&x->wal), 4);
-    fixture_recover(x);
-    assert_string_equal(fixture_get(x, "a"), "new");
 }
 
 static void test_compact_log_keeps_the_last_state_of_each_key(void **state)
@@ -510,11 +467,10 @@ static void test_compact_damaged_base_is_rejected(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        fixture_test(test_compact_manual_stores_keys_of_the_callbacks),
-        fixture_test(test_compact_manual_replaces_the_former_base),
+        fixture_test(test_compact_manual_stores_each_key_once),
+        fixture_test(test_compact_manual_drops_deleted_keys),
         fixture_test(test_compact_manual_of_an_empty_log_succeeds),
-        fixture_test(test_compact_manual_failing_callback_changes_nothing),
-        fixture_test(test_compact_manual_syncs_what_its_callbacks_saw),
+        fixture_test(test_compact_manual_failing_callback_keeps_the_state),
         fixture_test(test_compact_log_keeps_the_last_state_of_each_key),
         fixture_test(test_compact_deltas_and_merges_keep_the_state),
         fixture_test(test_compact_range_larger_than_memory_is_done_in_runs),

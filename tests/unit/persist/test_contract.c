@@ -21,7 +21,7 @@ static void test_contract_function_types_are_unchanged(void **state)
     int (*start_compaction)(wal_t *, void *, keys_cb) = wal_start_compaction;
     int (*compact)(wal_t *, void *, keys_cb, value_cb) = wal_compact_logs;
     void (*cleanup)(wal_t *, uint64_t) = wal_cleanup_old_logs;
-    void (*destroy)(wal_t *) = wal_destroy;
+    int (*destroy)(wal_t *) = wal_destroy;
     int (*snap_init)(snapshot_t *, const char *) = snapshot_init;
     void (*snap_destroy)(snapshot_t *) = snapshot_destroy;
     int (*create)(snapshot_t *, void *, stream_cb) = snapshot_create;
@@ -30,7 +30,7 @@ static void test_contract_function_types_are_unchanged(void **state)
         snapshot_create_incremental;
     int (*apply)(snapshot_t *, void *, stream_cb) = snapshot_apply_incremental;
     int (*both)(persist_state_t *, const char *, int) = persist_init;
-    void (*both_destroy)(persist_state_t *) = persist_destroy;
+    int (*both_destroy)(persist_state_t *) = persist_destroy;
     int (*stats)(persist_state_t *, persist_stats_t *) = persist_get_stats;
     void (*reset)(persist_state_t *) = persist_reset_stats;
 
@@ -50,6 +50,7 @@ static void test_contract_defaults_match_the_macros(void **state)
     } defaults[] = {{WAL_OPTION_COMPACT_THRESHOLD, 1000},
                     {WAL_OPTION_COMPACT_RATIO, 30},
                     {WAL_OPTION_SYNC_INTERVAL_MS, 5000},
+                    {WAL_OPTION_STRICT_END, 1},
                     {WAL_OPTION_BATCH_SIZE, 100}};
 
     assert_int_equal(WAL_OP_SET, 1);

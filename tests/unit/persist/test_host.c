@@ -170,8 +170,9 @@ static int on_range(void *engine, FILE *stream, uint64_t from, uint64_t to)
 
 static void *call_all(void *wal)
 {
-    bool failed = wal_compact_logs(wal, NULL, on_keys, on_value) ||
-                  append(wal) || wal_recover(wal, NULL, on_apply) ||
+    bool failed = wal_append(wal, WAL_OP_SET, "key", "key") ||
+                  wal_compact_logs(wal, NULL, on_keys, on_value) ||
+                  append(wal) || wal_recover(wal, wal, on_apply) ||
                   snapshot_create(&snap, NULL, on_stream) ||
                   snapshot_create_incremental(&snap, NULL, 1, 2, on_range) ||
                   snapshot_load(&snap, NULL, on_stream) ||
@@ -213,6 +214,7 @@ static void test_host_close_on_a_silent_disk_returns(void **state)
     static sem_t disk;
     struct fixture *x = *state;
     struct raftlog_io io;
+    struct err_info info;
     wal_t first;
     sem_init(&disk, 0, 0);
     assert_int_equal(wal_init(&first, x->path, 0), 0);
@@ -221,7 +223,8 @@ static void test_host_close_on_a_silent_disk_returns(void **state)
     pthread_mutex_lock(&first.wal_private->lock);
     io.work(io.ctx, wait_for_disk, disk_answered, &disk);
     pthread_mutex_unlock(&first.wal_private->lock);
-    assert_false(wal_private_close_within(first.wal_private, 1));
+    assert_int_equal(wal_private_close_within(first.wal_private, 1, &info),
+                     ERR_IO);
     assert_int_equal(wal_init(&x->wal, x->path, 0), -1);
     assert_int_equal(errno, EBUSY);
     sem_post(&disk);

@@ -192,6 +192,7 @@ static void test_refusals_missing_manifest_changes_nothing(void **state)
     for (unsigned i = 0; i < 300; i++) { /* four files */
         fixture_set(x, "key", value);
     }
+    fixture_set(x, "key", "of the base");
     assert_int_equal(wal_compact_logs(&x->wal, x, one_key, one_value), 0);
     for (unsigned i = 0; i < 30000 && n > 1; i++) {
         assert_int_equal(wal_list_files(&x->wal, NULL, 0, &n), 0);
@@ -270,10 +271,11 @@ static void test_refusals_log_behind_the_base_deletes_no_snapshot(void **state)
     char unnamed[TEMP_DIR_MAX + 64];
     struct err_info info;
     fixture_open(x, 0);
-    fixture_set(x, "key", "value");
+    fixture_set(x, "key", "of the base");
     assert_int_equal(wal_compact_logs(&x->wal, x, one_key, one_value), 0);
     wal_destroy(&x->wal);
-    snprintf(unnamed, sizeof unnamed, "%s/snapshots/delta-newer", x->path);
+    snprintf(unnamed, sizeof unnamed, "%s/snapshots/delta-1-2-00000000.lz4",
+             x->path);
     assert_int_equal(file_replace(unnamed, "", 0), 0);
     assert_int_equal(raftlog_erase(x->path, &info), 0);
     for (int i = 0; i < 2; i++) {

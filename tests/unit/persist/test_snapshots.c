@@ -174,6 +174,8 @@ static void test_snapshot_increment_from_elsewhere_is_rejected(void **state)
     open_snap(x, &snap);
     refuse_other_starts(&snap);
     ok(snapshot_create_incremental(&snap, &e, 100, 200, save_range));
+    ok(snapshot_load(&snap, &e, take));
+    e.n_got = 0;
     ok(snapshot_apply_incremental(&snap, &e, take));
     assert_int_equal(e.n_got, 2);
     assert_string_equal(e.got[0], "1-100");

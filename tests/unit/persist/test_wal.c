@@ -127,20 +127,17 @@ static void test_wal_force_sync_makes_all_durable(void **state)
     assert_int_equal(wal_force_sync(&x->wal), 0);
 }
 
-static void test_wal_incremental_sync_waits_for_a_batch(void **state)
+static void test_wal_incremental_sync_makes_all_durable(void **state)
 {
     struct fixture *x = *state;
     fixture_open(x, 0);
     x->wal.incremental_running = 0;
     assert_int_equal(
         wal_set_option(&x->wal, WAL_OPTION_SYNC_POLICY, WAL_SYNC_INTERVAL), 0);
-    for (unsigned i = 1; i <= INCREMENTAL_BATCH_SIZE; i++) {
-        assert_int_equal(wal_incremental_sync(&x->wal, NULL), 0);
-        assert_int_equal(wal_durable_seq(&x->wal), 0);
-        fixture_set_numbered(x, i, 1);
-    }
+    fixture_set_numbered(x, 1, 1);
+    assert_int_equal(wal_durable_seq(&x->wal), 0);
     assert_int_equal(wal_incremental_sync(&x->wal, x), 0);
-    assert_int_equal(wal_durable_seq(&x->wal), INCREMENTAL_BATCH_SIZE);
+    assert_int_equal(wal_durable_seq(&x->wal), 1);
 }
 
 /* Poll until the entries through seq are durable. */
@@ -501,7 +498,7 @@ int main(void)
         fixture_test(test_wal_rotation_keeps_all_entries),
         fixture_test(test_wal_value_larger_than_a_file_is_kept),
         fixture_test(test_wal_force_sync_makes_all_durable),
-        fixture_test(test_wal_incremental_sync_waits_for_a_batch),
+        fixture_test(test_wal_incremental_sync_makes_all_durable),
         fixture_test(test_wal_full_batch_is_synced),
         fixture_test(test_wal_single_entry_is_synced_after_the_interval),
         fixture_test(test_wal_policy_can_change_at_run_time),

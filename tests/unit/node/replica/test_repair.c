@@ -503,9 +503,9 @@ static void test_deferred_damage_saves_unnamed_snapshots(void **state)
     harness_snapshot(&s);
     stop_node();
     damage_records();
-    add_file("snapshots/delta-previous");
+    add_file("snapshots/delta-1-2-00000000.lz4");
     start_deferred();
-    assert_non_null(path_of("damaged", "delta-previous"));
+    assert_non_null(path_of("damaged", "delta-1-2-00000000.lz4"));
     harness_close(&s);
 }
 

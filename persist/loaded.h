@@ -1,0 +1,19 @@
+/* Records the stores that a snapshot was loaded into, so that a replay of the
+ * log can refuse them. Such a replay would keep the keys that were deleted
+ * after the snapshot, because a base has no tombstones.
+ *
+ * The handles of a snapshot and of a log need not be connected, so the record
+ * belongs to the process. A store is known only by its engine pointer, and the
+ * last 64 are recorded. Any thread may call these functions, also in the child
+ * of a fork. */
+#ifndef PERSIST_LOADED_H
+#define PERSIST_LOADED_H
+
+#include <stdbool.h>
+
+void loaded_add(const void *engine);
+bool loaded_has(const void *engine);
+/* Call when a log closes: the next start may use an address for a new store. */
+void loaded_clear(void);
+
+#endif
