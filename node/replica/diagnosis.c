@@ -161,7 +161,7 @@ void diagnosis_received(struct replica *r, const struct wire_message *m)
     report->fitness.is_loading = (flags & FLAG_LOADING) != 0;
     /* Release 1.1 claims to help while it loads. */
     report->fitness.can_help &= !report->fitness.is_loading;
-    peer->health.has_loaded = !report->fitness.is_loading;
+    health_set_loaded(peer, !report->fitness.is_loading);
     if (was_loading && !report->fitness.is_loading) {
         snapshots_peer_started(r->snapshots, peer->id);
     }

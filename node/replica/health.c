@@ -135,7 +135,12 @@ bool replica_peer_is_ready(struct replica *r, uint64_t id)
            !health_is_silent(r, &peer->health);
 }
 
-/* A release that sends no such reports loads before it connects. */
+void health_set_loaded(struct replica_peer *peer, bool has_loaded)
+{
+    peer->health.has_loaded = has_loaded;
+}
+
+/* A release without the reports of diagnosis.h loads before it connects. */
 enum replica_load replica_load_of(struct replica *r, uint64_t id)
 {
     const struct replica_peer *peer = replica_find_peer(r, id);

@@ -54,6 +54,7 @@ struct health_write {
 void health_tick(struct replica *r);
 bool health_is_silent(const struct replica *r, const struct health *h);
 void health_received(struct replica *r, const struct wire_message *m);
+void health_set_loaded(struct replica_peer *peer, bool has_loaded);
 /* As leader: whether the peer's disk is too full to catch up from the log. */
 bool health_needs_snapshot(const struct replica *r,
                            const struct replica_peer *peer);
