@@ -125,7 +125,8 @@ target_link_libraries(test_salvage_library PRIVATE cli_backup fault_file
 add_test(NAME crash/salvage_library COMMAND test_salvage_library)
 
 # Random programs that use only the library's header (programs.c).
-add_executable(programs programs.c program.c program_disk.c program_handles.c
+add_executable(programs programs.c program.c program_batches.c
+               program_disk.c program_handles.c
                program_host.c program_load.c program_log.c program_map.c
                program_snapshots.c program_writers.c
                ${CMAKE_SOURCE_DIR}/tests/lib/small_disk.c

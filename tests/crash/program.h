@@ -16,17 +16,16 @@
         __VA_ARGS__}[draw(N_OF(((const unsigned[]){__VA_ARGS__})))])
 
 enum { KIB = 1024, MIB = KIB * KIB, BLOCK = 4 * KIB, DISK_MIB = 512 };
-enum { LIVES = 6, STEPS_MAX = 10, OPS_MAX = 1 << 19 };
+enum { LIVES = 6, STEPS_MAX = 10, OPS_MAX = 1 << 19, BATCH_KEYS_MAX = 8 };
 enum { WAITS_MAX = 300, LIFE_S = 240 }; /* calls of host_run_ms; for a hang */
 
 #define EVENTS(X)                                                              \
     X(crashes)                                                                 \
-    X(lost_tails)                                                              \
-    X(refused_starts)                                                          \
-    X(wrong_stores)                                                            \
-    X(wrong_increments) X(lost_manifests) X(increments) X(queues)              \
-        X(short_lives) X(bounds) X(copies) X(salvages) X(backups)              \
-            X(shared_syncs) X(waiting_appends) X(loads)
+    X(batches)                                                                 \
+    X(lost_batches) X(refused_strings) X(lost_tails) X(refused_starts)         \
+        X(wrong_stores) X(wrong_increments) X(lost_manifests) X(increments)    \
+            X(queues) X(short_lives) X(bounds) X(copies) X(salvages)           \
+                X(backups) X(shared_syncs) X(waiting_appends) X(loads)
 /* These need -f. */
 #define DISK_EVENTS(X) X(full_disks) X(small_volumes)
 
@@ -40,7 +39,8 @@ struct world {
     struct program {
         bool is_joint; /* it uses persist_init */
         bool is_strict;
-        bool has_threads; /* they work during callbacks */
+        bool has_batches, is_binary; /* program_batches.c */
+        bool has_threads;            /* they work during callbacks */
         unsigned file_bytes, threshold, value_bytes, n_keys;
         unsigned volume_mib; /* 0: the volume is large */
         bool is_quota;       /* df does not show that limit */
@@ -54,6 +54,8 @@ struct world {
     } p;
     struct op {
         unsigned key;
+        /* A batch also has the next keys. Bit i deletes key + i. */
+        unsigned n_more, deletions;
         bool has_returned; /* in a round */
         uint64_t stamp;
         uint64_t round_first, round_last; /* program_writers.c; 0: no round */
@@ -80,6 +82,7 @@ persist_stats_t get_stats(void);
 void in_other_thread(void (*step)(void));
 
 /* ---- program_log.c ---- */
+bool try_op(struct op op);
 bool try_append(unsigned key, uint64_t stamp);
 uint64_t new_value(unsigned bytes);
 void change_keys(unsigned n, unsigned deleted_permille);
@@ -92,6 +95,15 @@ void step_options(void);
 void step_housekeeping(void);
 void step_queue(void);
 void step_short_lives(void);
+
+/* ---- program_batches.c ---- */
+/* These three are the library's calls, in the form of this program. */
+int append_one(uint8_t op, const char *key, const char *value);
+int append_batch(const struct op *op);
+int recover(struct map *m);
+void op_apply(const struct op *op, struct map *m);
+uint64_t op_bytes(const struct op *op); /* at most */
+bool try_batch(unsigned first_key, unsigned value_bytes);
 
 /* ---- program_snapshots.c ---- */
 bool try_snapshot(void);

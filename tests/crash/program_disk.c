@@ -69,7 +69,9 @@ void step_full_disk(void)
     for (unsigned i = 0; i < 1000; i++) {
         if (is_small) {
             append_with_retries(i % n_keys, new_value(8 * KIB));
-        } else if (!try_append(i % p->n_keys, new_value(8 * KIB))) {
+        } else if (p->has_batches
+                       ? !try_batch(i % p->n_keys, 2 * KIB)
+                       : !try_append(i % p->n_keys, new_value(8 * KIB))) {
             break;
         }
     }

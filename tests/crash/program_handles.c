@@ -11,11 +11,11 @@ static void replay(void)
 {
     static struct map found; /* no snapshot is loaded at this address */
     memset(&found, 0, sizeof found);
-    if (wal_recover(wal, &found, map_apply) != 0) {
+    if (recover(&found) != 0) {
         EXPECT(errno == EINVAL && is_joint && has_loaded);
         close_handles();
         open_handles();
-        EXPECT(wal_recover(wal, &found, map_apply) == 0);
+        EXPECT(recover(&found) == 0);
     }
     EXPECT(map_equals(&found, &store));
 }
@@ -26,7 +26,7 @@ void step_recover(void)
     struct map *loaded =
         way > 1 && has_snapshots() ? load_snapshot(way > 2) : NULL;
     trace("recover");
-    if (loaded != NULL && wal_recover(wal, loaded, map_apply) == 0) {
+    if (loaded != NULL && recover(loaded) == 0) {
         EXPECT(map_equals(loaded, &store));
     } else if (loaded != NULL) {
         EXPECT(errno == EINVAL);
@@ -93,10 +93,12 @@ void open_handles(void)
     order_last_round(last, !p->was_copied);
     p->was_copied = false;
     world->seen.lost_tails += last < p->last;
+    world->seen.lost_batches +=
+        last < p->last && world->ops[last + 1].n_more > 0;
     p->last = last;
     memset(&store, 0, sizeof store);
     for (uint64_t seq = 1; seq <= last; seq++) {
-        store.stamps[world->ops[seq].key] = world->ops[seq].stamp;
+        op_apply(&world->ops[seq], &store);
     }
 }
 

@@ -15,7 +15,7 @@ static uint64_t bytes_after(uint64_t seq)
 {
     uint64_t bytes = 0;
     while (seq < p->last) {
-        bytes += map_stamp_bytes(world->ops[++seq].stamp);
+        bytes += op_bytes(&world->ops[++seq]);
     }
     return bytes;
 }

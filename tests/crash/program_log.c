@@ -7,23 +7,33 @@
 
 /* ---- appends ---- */
 
-/* The stamp 0 deletes the key. Returns false if the disk is full. */
-bool try_append(unsigned key, uint64_t stamp)
+/* Returns false if the disk is full. */
+bool try_op(struct op op)
 {
-    uint8_t op = stamp == 0 ? WAL_OP_DEL : key % 4 ? WAL_OP_SET : WAL_OP_MOD;
+    uint8_t kind = op.stamp == 0 ? WAL_OP_DEL
+                   : op.key % 4  ? WAL_OP_SET
+                                 : WAL_OP_MOD;
     uint64_t policy;
     EXPECT(p->last + 1 < OPS_MAX);
-    world->ops[p->last + 1] = (struct op){.key = key, .stamp = stamp};
+    world->ops[p->last + 1] = op;
     __atomic_add_fetch(&p->last, 1, __ATOMIC_RELEASE);
-    if (wal_append(wal, op, map_key(key), map_value(stamp)) != 0) {
+    if ((op.n_more > 0
+             ? append_batch(&op)
+             : append_one(kind, map_key(op.key), map_value(op.stamp))) != 0) {
         EXPECT(errno == ENOSPC);
         p->last--;
         return false;
     }
-    store.stamps[key] = stamp;
+    op_apply(&op, &store);
     EXPECT(wal_get_option(wal, WAL_OPTION_SYNC_POLICY, &policy) == 0);
     p->durable = policy == WAL_SYNC_ALWAYS ? p->last : wal_durable_seq(wal);
     return true;
+}
+
+/* The stamp 0 deletes the key. */
+bool try_append(unsigned key, uint64_t stamp)
+{
+    return try_op((struct op){.key = key, .stamp = stamp});
 }
 
 uint64_t new_value(unsigned bytes)
@@ -36,6 +46,10 @@ void change_keys(unsigned n, unsigned deleted_permille)
 {
     while (n-- > 0) {
         unsigned key = (unsigned)sim_random_below(&values, p->n_keys);
+        if (p->has_batches && sim_random_chance(&values, 500)) {
+            EXPECT(try_batch(key, p->value_bytes));
+            continue;
+        }
         EXPECT(try_append(key, sim_random_chance(&values, deleted_permille)
                                    ? 0
                                    : new_value(p->value_bytes)));
@@ -82,9 +96,9 @@ static bool is_bounded(bool prints)
     memset(&old, 0, sizeof old);
     for (uint64_t seq = 1; seq <= p->last; seq++) {
         if (seq + p->threshold <= p->last) {
-            old.stamps[world->ops[seq].key] = world->ops[seq].stamp;
+            op_apply(&world->ops[seq], &old);
         } else {
-            bytes += map_stamp_bytes(world->ops[seq].stamp);
+            bytes += op_bytes(&world->ops[seq]);
             n++;
         }
     }
@@ -151,6 +165,9 @@ void step_compact(void)
     }
     bool differs =
         memcmp(shown->stamps, store.stamps, sizeof store.stamps) != 0;
+    for (unsigned k = 0; p->is_binary && k < MAP_KEYS; k++) {
+        differs &= store.stamps[k] == 0; /* binary data is not compared */
+    }
     bool fails = draw(8) == 0;
     shown->manner = fails ? MAP_FAILS : MAP_WORKS;
     int rv = wal_compact_logs(wal, shown, list_keys, map_get);

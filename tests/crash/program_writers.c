@@ -19,7 +19,7 @@ static unsigned n_writers;
 static void *writer_main(void *writer)
 {
     struct writer *w = writer;
-    EXPECT(wal_append(wal, w->value == NULL ? WAL_OP_DEL : WAL_OP_SET, w->key,
+    EXPECT(append_one(w->value == NULL ? WAL_OP_DEL : WAL_OP_SET, w->key,
                       w->value) == 0);
     __atomic_store_n(&w->op->has_returned, true, __ATOMIC_RELEASE);
     return NULL;
@@ -123,7 +123,7 @@ void order_last_round(uint64_t last, bool keeps_returned)
     }
     uint64_t first = next->round_first, end = next->round_last, kept = first;
     if (first <= last) {
-        EXPECT(wal_recover(wal, &found, map_apply) == 0);
+        EXPECT(recover(&found) == 0);
     }
     for (uint64_t seq = first; seq <= end; seq++) {
         struct op op = world->ops[seq];

@@ -11,8 +11,8 @@
  * steps, also such as the header advises against. It closes, crashes or leaves
  * a copy of its directory, on which the next life starts. The checks:
  *
- *   - a start gives the state after wal_last_seq operations, which include all
- *     that were durable
+ *   - a start gives the state after wal_last_seq appends, which include all
+ *     that were durable; an append can be a batch, and have zero bytes
  *   - a wrong store, start, increment or directory is refused or does no harm
  *   - the snapshot is the last one that was created
  *   - the directory is bounded by the live data (is_bounded)
@@ -118,6 +118,8 @@ static bool run_program(uint64_t seed)
         p->volume_mib = 4 + draw(ONE_OF(5, 13, 67));
         p->is_quota = draw(3) == 0;
     }
+    p->has_batches = draw(3) != 0;
+    p->is_binary = p->has_batches && draw(2) == 0;
     for (unsigned life = 1; status == 0 && life <= LIVES; life++) {
         sim_random_fork(&root, "steps", life, &steps);
         sim_random_fork(&root, "values", life, &values);

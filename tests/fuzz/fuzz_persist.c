@@ -26,6 +26,24 @@
         }                                                                      \
     } while (0)
 
+/* The operations must make up all of a batch, and encode to as many. */
+static void fuzz_batch(const struct entry *batch)
+{
+    uint8_t *out = malloc(batch->value.size);
+    struct entry rest = *batch, op, again;
+    CHECK(out != NULL);
+    struct byte_writer w = byte_writer(out, batch->value.size);
+    size_t size = 0;
+    while (entry_next(&rest, &op)) {
+        entry_put_in_batch(&w, &op);
+        size += entry_size_in_batch(&op);
+    }
+    CHECK(rest.value.size == 0 && !w.failed && w.at == out + size);
+    CHECK(entry_decode(ENTRY_BATCH, out, size, &again) == 0);
+    CHECK(entry_data_bytes(&again) == entry_data_bytes(batch));
+    free(out);
+}
+
 static void fuzz_entry(uint8_t kind, const uint8_t *data, size_t size)
 {
     struct entry e;
@@ -35,6 +53,9 @@ static void fuzz_entry(uint8_t kind, const uint8_t *data, size_t size)
         return;
     }
     CHECK(e.key.size + e.value.size <= size);
+    if (e.kind == ENTRY_BATCH) {
+        fuzz_batch(&e);
+    }
     out = malloc(entry_size(&e) + 1);
     CHECK(out != NULL);
     entry_encode(&e, out);
@@ -182,8 +203,8 @@ static void fuzz_configuration(const uint8_t *data, size_t size)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    static const uint8_t kinds[] = {ENTRY_SET, ENTRY_DEL, ENTRY_MOD, ENTRY_NOOP,
-                                    0};
+    static const uint8_t kinds[] = {ENTRY_SET,  ENTRY_DEL,   ENTRY_MOD,
+                                    ENTRY_NOOP, ENTRY_BATCH, 0};
     if (size == 0) {
         return 0;
     }

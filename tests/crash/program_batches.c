@@ -1,0 +1,115 @@
+/* Batches and binary data of a program.
+ *
+ * A binary program gives the library a zero byte for each digit 0 in its keys
+ * and values. Every key has one. */
+#include "tests/crash/program.h"
+
+#include <errno.h>
+
+/* Returns a string that the caller frees. */
+static char *translate(const char *data, size_t size, char from, char to)
+{
+    char *copy = calloc(1, size + 1);
+    EXPECT(copy != NULL);
+    for (size_t i = 0; i < size; i++) {
+        copy[i] = (char)(data[i] == from ? to : data[i]);
+    }
+    return copy;
+}
+
+static wal_op_t new_op(uint8_t op, const char *key, const char *value)
+{
+    char zero = p->is_binary ? '\0' : '0';
+    size_t key_size = strlen(key), size = value == NULL ? 0 : strlen(value);
+    return (wal_op_t){op, translate(key, key_size, '0', zero), key_size,
+                      translate(value, size, '0', zero), size};
+}
+
+static int append_and_free(const wal_op_t *ops, unsigned n)
+{
+    int rv = wal_append_batch(wal, ops, n), saved = errno;
+    for (unsigned i = 0; i < n; i++) {
+        free((void *)(uintptr_t)ops[i].key);
+        free((void *)(uintptr_t)ops[i].value);
+    }
+    errno = saved;
+    return rv;
+}
+
+int append_one(uint8_t op, const char *key, const char *value)
+{
+    if (!p->is_binary) {
+        return wal_append(wal, op, key, value);
+    }
+    wal_op_t binary = new_op(op, key, value);
+    return append_and_free(&binary, 1);
+}
+
+static uint64_t stamp_at(const struct op *op, unsigned i)
+{
+    return op->deletions >> i & 1 ? 0 : op->stamp;
+}
+
+static wal_op_t new_op_at(const struct op *op, unsigned i)
+{
+    uint64_t stamp = stamp_at(op, i);
+    return new_op(stamp == 0 ? WAL_OP_DEL : WAL_OP_SET, map_key(op->key + i),
+                  map_value(stamp));
+}
+
+int append_batch(const struct op *op)
+{
+    wal_op_t ops[1 + BATCH_KEYS_MAX];
+    /* The last operation must replace this one. */
+    ops[0] = new_op(WAL_OP_MOD, map_key(op->key + op->n_more),
+                    map_value(map_stamp(UINT32_MAX, 0)));
+    for (unsigned i = 0; i <= op->n_more; i++) {
+        ops[1 + i] = new_op_at(op, i);
+    }
+    return append_and_free(ops, op->n_more + 2);
+}
+
+void op_apply(const struct op *op, struct map *m)
+{
+    for (unsigned i = 0; i <= op->n_more; i++) {
+        m->stamps[op->key + i] = stamp_at(op, i);
+    }
+}
+
+uint64_t op_bytes(const struct op *op)
+{
+    return (op->n_more + 1) * map_stamp_bytes(op->stamp);
+}
+
+bool try_batch(unsigned first_key, unsigned value_bytes)
+{
+    struct op op = {.key = first_key, .stamp = new_value(value_bytes)};
+    op.n_more = 1 + (unsigned)sim_random_below(&values, BATCH_KEYS_MAX - 1);
+    op.deletions = (unsigned)sim_random_below(&values, 1 << BATCH_KEYS_MAX);
+    world->seen.batches++;
+    return try_op(op);
+}
+
+static int apply_bytes(void *map, const wal_op_t *op)
+{
+    char *key = translate(op->key, op->key_size, '\0', '0');
+    char *value = translate(op->value, op->value_size, '\0', '0');
+    int rv = map_apply(map, op->op, key, op->value == NULL ? NULL : value);
+    free(key);
+    free(value);
+    return rv;
+}
+
+/* map_apply ends the program if it gets a string that was cut short. */
+int recover(struct map *m)
+{
+    if (draw(2) == 0) {
+        int rv = wal_recover(wal, m, map_apply);
+        if (rv == 0 || strstr(persist_errmsg(), "zero byte") == NULL) {
+            return rv;
+        }
+        EXPECT(errno == EINVAL && p->is_binary);
+        world->seen.refused_strings++;
+    }
+    return wal_recover_bytes(wal, m, apply_bytes);
+}
