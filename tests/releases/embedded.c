@@ -1,7 +1,9 @@
-/* A program with the embedded library, for release 0.7 and later.
+/* A program with the embedded library, for release 1.2 and later.
  *
  *   embedded write DIR      fill a log and a snapshot chain
  *   embedded compress DIR   the same, with a compressed log
+ *   embedded batch DIR      append batches of any bytes
+ *   embedded bytes DIR      print them
  *   embedded read DIR       print what they hold
  *   embedded compact DIR    compact the log of `embedded-marked`
  *   embedded resume DIR     print the snapshots, and try a replay over them */
@@ -73,6 +75,37 @@ static void write_all(persist_state_t *s)
     must(snapshot_create_incremental(&s->snap, NULL, 1, 5, save_changes));
 }
 
+/* One batch goes into the base, and one stays in the log. */
+static void write_batches(persist_state_t *s)
+{
+    const wal_op_t first[] = {{WAL_OP_SET, "a\0b", 3, "\0\xff", 2},
+                              {WAL_OP_SET, "a", 1, "", 0}};
+    const wal_op_t second[] = {{WAL_OP_DEL, "a", 1, NULL, 0},
+                               {WAL_OP_SET, "", 0, "\0", 1},
+                               {WAL_OP_MOD, "", 0, "z\0z", 3}};
+
+    must(wal_append_batch(&s->wal, first, 2));
+    must(wal_compact_logs(&s->wal, NULL, get_keys, get_value));
+    must(wal_append_batch(&s->wal, second, 3));
+}
+
+static void print_hex(const unsigned char *data, size_t size)
+{
+    putchar(':');
+    for (size_t i = 0; i < size; i++) {
+        printf("%02x", data[i]);
+    }
+}
+
+static int print_bytes(void *engine, const wal_op_t *op)
+{
+    (void)engine;
+    printf("%d", op->op);
+    print_hex(op->key, op->key_size);
+    print_hex(op->value, op->value_size);
+    return putchar('\n') < 0;
+}
+
 static int print_operation(void *engine, uint8_t op, const char *key,
                            const char *value)
 {
@@ -105,6 +138,10 @@ int main(int argc, char **argv)
     if (strcmp(argv[1], "compact") == 0) {
         must(wal_append(&s.wal, WAL_OP_DEL, "later", NULL));
         must(wal_compact_logs(&s.wal, NULL, get_keys, get_value));
+    } else if (strcmp(argv[1], "batch") == 0) {
+        write_batches(&s);
+    } else if (strcmp(argv[1], "bytes") == 0) {
+        must(wal_recover_bytes(&s.wal, NULL, print_bytes));
     } else if (strcmp(argv[1], "resume") == 0) {
         must(snapshot_load(&s.snap, NULL, print_stream));
         must(snapshot_apply_incremental(&s.snap, NULL, print_stream));

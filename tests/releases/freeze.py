@@ -324,6 +324,8 @@ def freeze_embedded(top, scratch):
         segments = compression.list_segments(CTL, top / name)
         assert any(s['compressed_frames'] for s in segments) == (verb == 'compress'), segments
         found[name] = run(program, 'read', top / name).stdout.splitlines()
+    run(program, 'batch', top / 'embedded-batches')
+    found['embedded-batches'] = run(program, 'bytes', top / 'embedded-batches').stdout.splitlines()
     return found
 
 

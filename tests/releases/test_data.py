@@ -492,6 +492,11 @@ class ReleaseWithMarks(ReleaseWithSuccessors):
         self.assertEqual(run(EMBEDDED, 'read', directory).stdout.splitlines(),
                          [keys[0], 'last 7', *streams])
 
+    def test_embedded_batches_are_read(self):
+        if self.release.name not in ('1.0', '1.1'):
+            done = run(EMBEDDED, 'bytes', self.dir / 'embedded-batches')
+            self.assertEqual(done.stdout.splitlines(), self.expected['embedded-batches'])
+
     def open_marks(self, kind):
         """Return a backup, and the names and contents of its last two histories."""
         return self.dir / 'marks' / kind, *self.expected['marks'][kind].items()
@@ -524,6 +529,14 @@ class ReleaseWithMarks(ReleaseWithSuccessors):
 
 
 class NextRelease(unittest.TestCase):
+    def test_batches_to_freeze_are_in_base_and_log(self):
+        directory = Path(self.enterContext(tempfile.TemporaryDirectory())) / 'batches'
+        run(EMBEDDED, 'batch', directory)
+        self.assertEqual(run(EMBEDDED, 'bytes', directory).stdout.split(),
+                         ['1:61:', '1:610062:00ff', '2:61:', '1::00', '3::7a007a'])
+        self.assertTrue([*directory.glob('snapshots/base-1-*')])
+        self.assertEqual((directory / 'identity').read_bytes()[8], 3)
+
     def test_writes_to_freeze_log_every_write_command_of_this_tree(self):
         directory = Path(self.enterContext(tempfile.TemporaryDirectory()))
         with Cluster(PROGRAMS, directory, 6, n_nodes=1) as cluster:
