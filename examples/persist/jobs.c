@@ -108,7 +108,9 @@ int main(void)
             return fail("run");
         }
     }
-    persist_destroy(&q.persist);
+    if (persist_destroy(&q.persist) != 0) {
+        return fail("close");
+    }
 
     /* The same result, however often the program was killed before. */
     printf("the sum of the squares of 1 to %d is %llu\n", JOBS_MAX,
