@@ -3,12 +3,14 @@
  * Also a key that was added in the same epoch is recorded: a delta is applied
  * to any state within its range, on other nodes and in backups.
  *
- * The keys take a limited amount of memory. Beyond it, and when databases are
- * cleared or swapped, the changes are not known until the next complete view is
- * saved. */
+ * The keys take a limited amount of memory. Beyond it, and when large databases
+ * are cleared or swapped (maps.c), the changes are not known until the next
+ * complete view is saved. */
 #include <assert.h>
 #include <string.h>
 
+#include "node/store/head.h"
+#include "node/store/place.h"
 #include "node/store/runs.h"
 #include "util/err.h"
 
@@ -96,6 +98,7 @@ static void deleted_insert(struct store *s, struct store_db *db,
                       (run != NULL ? runs_add_keys(s, &db->deleted, run, i, n)
                                    : insert_key(s, db, key)) != 0;
 
+    store_use(s, db);
     count_added(s, &before, &db->deleted, has_failed);
 }
 
@@ -132,6 +135,28 @@ void deleted_add_runs(struct store *s, struct store_db *db,
     }
 }
 
+void deleted_add_database(struct store *s, unsigned db, bool with_elements)
+{
+    const struct store_item *item;
+    struct tree_iter it;
+
+    tree_seek(&it, &s->dbs[db].tree, NULL, false);
+    while (is_recording(s) && (item = tree_next(&it)) != NULL) {
+        uint8_t id[sizeof(uint64_t)];
+        struct head head;
+
+        if (with_elements &&
+            head_decode(store_item_type(item), store_item_value(item), &head)) {
+            place_put_number(id, head.id);
+            deleted_insert(s, &s->dbs[head_map(db, head.id)],
+                           (struct bytes){id, sizeof id}, NULL, 0, 0);
+        }
+        deleted_add(s, &s->dbs[db], item);
+        store_pace(s, STORE_WORK_SEARCH +
+                          store_item_key(item).size / STORE_WORK_BYTES);
+    }
+}
+
 void deleted_begin(struct store *s, struct store_view *v)
 {
     for (unsigned i = 0; i < STORE_MAPS; i++) {
@@ -141,7 +166,6 @@ void deleted_begin(struct store *s, struct store_view *v)
     s->deleted_bytes = s->n_deleted = 0;
 }
 
-/* The databases have the numbers of the opening, or the changes are lost. */
 void deleted_return(struct store *s, struct store_view *v)
 {
     s->deleted_bytes = s->n_deleted = 0;

@@ -23,6 +23,7 @@ struct store_db {
     struct tree marks;       /* index of the marks (mark.c), by number */
     uint64_t data_bytes;     /* of keys and values */
     unsigned viewed_as;      /* its number when the view was opened */
+    uint32_t swapped_epoch;  /* of the last store_swap that has moved it */
     /* An item without a value for each key that was deleted in this epoch; it
      * may exist again. */
     struct tree deleted;
@@ -104,6 +105,7 @@ struct store {
 
 /* What the view needs of a database besides its tree. */
 struct view_db {
+    uint32_t since;      /* that of the view; 0 for a swapped database */
     bool detached;       /* it was cleared: read base instead of its tree */
     struct tree base;    /* its items when it was cleared */
     struct tree aside;   /* items replaced or deleted before they were shown */
@@ -246,6 +248,9 @@ void deleted_add_run(struct store *s, struct store_db *db,
 /* The same for all elements of n runs that are neighbors in their tree. */
 void deleted_add_runs(struct store *s, struct store_db *db,
                       struct store_item *const *runs, unsigned n);
+/* The same for all keys of a database, and with_elements for the ids of their
+ * collections. Calls store_pace. */
+void deleted_add_database(struct store *s, unsigned db, bool with_elements);
 /* Call after n_trimmed has grown, to enforce the limit of the deleted keys. */
 void deleted_check_limit(struct store *s);
 /* The changes of this epoch are not known any more. */

@@ -9,6 +9,11 @@
 
 enum {
     DELETED_BYTES_MAX = 64 * 1024 * 1024,
+    /* FLUSHDB and SWAPDB record at most this many keys for the next delta. */
+    RECORDED_KEYS_MAX = 100 * 1000,
+    /* Swapped databases go into a delta only up to this part of the data,
+     * because the plan of the disk expects a short entry to add little. */
+    SWAPPED_PART = 8,
     /* store_reclaim(n) gives deleted_reclaim only n divided by this number,
      * because recording a deleted key takes longer than freeing an item. */
     RECLAIM_DELETED_SHARE = 8,
@@ -73,11 +78,6 @@ static void clear_map(struct store *s, struct store_db *db)
     db->hash = db->heads_sum = (struct checksum128){0, 0};
     s->counts.data_bytes -= db->data_bytes;
     db->data_bytes = 0;
-    if (db->tree.n_items > 0) {
-        /* Discard the record of deleted keys, so the next snapshot is a
-         * base. */
-        deleted_lose(s);
-    }
     expiry_index_clear(s, db);
     tree_discard(&db->marks, &s->garbage);
     tree_discard(&db->movable, &s->garbage);
@@ -144,13 +144,24 @@ static void drop_movable(struct store *s, unsigned db)
     }
 }
 
+/* Whether the next snapshot should record n_keys keys as deleted, rather than
+ * be a base. The keys must be quick to record, and take no more space than
+ * remains of the store's data after subtracting `bytes`. */
+static bool is_small(const struct store *s, uint64_t n_keys, uint64_t bytes)
+{
+    return n_keys <= RECORDED_KEYS_MAX &&
+           n_keys * DELETED_KEY_BYTES + bytes <= s->counts.data_bytes;
+}
+
 void store_clear(struct store *s, unsigned db)
 {
     s->counts.n_replaced += s->dbs[db].tree.n_items;
-    if (!s->in_trial && s->dbs[db].movable.n_items > 0) {
-        /* Stop recording deletions for the next delta snapshot, before the
-         * collections are dropped. */
+    if (is_small(s, s->dbs[db].tree.n_items, s->dbs[db].data_bytes)) {
+        deleted_add_database(s, db, true);
+    } else if (!s->in_trial) {
         deleted_lose(s);
+    }
+    if (!s->in_trial && s->dbs[db].movable.n_items > 0) {
         if (has_movable_elsewhere(s, db)) {
             drop_movable(s, db);
         } else {
@@ -163,26 +174,30 @@ void store_clear(struct store *s, unsigned db)
 
 void store_clear_all(struct store *s)
 {
+    /* A base without keys is smaller than a delta that deletes them. */
+    if (!s->in_trial && store_count(s) + s->n_deleted > 0) {
+        deleted_lose(s);
+    }
     for (unsigned i = 0; i < STORE_DATABASES; i++) {
         clear_db(s, i);
     }
     if (!s->in_trial) {
         clear_elements(s, &s->dbs[STORE_MOVABLE]);
-        /* Free the deleted keys even if the store was empty already. A base
-         * without keys is smaller than a delta that deletes them. */
-        if (s->n_deleted > 0) {
-            deleted_lose(s);
-        }
     }
     s->counts.n_cleared++;
 }
 
+/* The deleted keys stay: they refer to the number of a map in the snapshots. */
 static void swap_maps(struct store *s, struct store_db *a, struct store_db *b)
 {
     struct store_db db = *a;
 
     *a = *b;
     *b = db;
+    b->deleted = a->deleted;
+    b->unsaved = a->unsaved;
+    a->deleted = db.deleted;
+    a->unsaved = db.unsaved;
     lookup_invalidate(s);
     store_use(s, a);
     store_use(s, b);
@@ -194,8 +209,21 @@ void maps_swap(struct store *s, unsigned a, unsigned b)
     swap_maps(s, elements_of(s, a), elements_of(s, b));
 }
 
+/* Whether a database has elements that are not movable (head.h). A delta cannot
+ * swap those: it would delete their ids from one map permanently, although a
+ * second swap returns them to that map. */
+static bool has_own_elements(struct store *s, unsigned db)
+{
+    return elements_of(s, db)->tree.n_items > 0 ||
+           elements_of(s, db)->trimmed.first != NULL;
+}
+
+/* The next delta deletes the old keys of both databases, and has all new
+ * ones. */
 void store_swap(struct store *s, unsigned a, unsigned b)
 {
+    struct store_db *x = &s->dbs[a], *y = &s->dbs[b];
+
     if (a == b) {
         return;
     }
@@ -204,8 +232,15 @@ void store_swap(struct store *s, unsigned a, unsigned b)
         trial_swap(s, a, b);
         return;
     }
+    if (has_own_elements(s, a) || has_own_elements(s, b) ||
+        !is_small(s, x->tree.n_items + y->tree.n_items,
+                  SWAPPED_PART * (x->data_bytes + y->data_bytes))) {
+        deleted_lose(s);
+    }
+    deleted_add_database(s, a, false);
+    deleted_add_database(s, b, false);
     maps_swap(s, a, b);
-    deleted_lose(s);
+    x->swapped_epoch = y->swapped_epoch = s->epoch;
     store_all_touched(s, a, true);
     store_all_touched(s, b, true);
 }

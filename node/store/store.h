@@ -200,12 +200,14 @@ void store_overdue_clear(struct store_overdue *walk);
 bool store_has_overdue_fields(struct store *s, struct bytes key,
                               uint64_t now_ms);
 /* Delete all keys of one or of all databases in O(1). store_reclaim frees their
- * memory. Two cases take longer, and call store_pace: a trial deletes the keys
- * one by one, and store_clear drops movable collections one by one if another
+ * memory. Three cases take longer, and call store_pace. A trial deletes the
+ * keys one by one. store_clear records the keys of a small database for the
+ * next view of changes. And it drops movable collections one by one if another
  * database has such collections too. */
 void store_clear(struct store *s, unsigned db);
 void store_clear_all(struct store *s);
-/* Exchange the contents of two databases in O(1). */
+/* Exchange the contents of two databases. That takes O(1), except that the keys
+ * of small databases are recorded as in store_clear. */
 void store_swap(struct store *s, unsigned a, unsigned b);
 /* Continue what store_clear, store_view_close, and the deletion and trimming of
  * collections have left: free about n items. True if there are more. No
@@ -410,8 +412,8 @@ void store_on_touch(struct store *s, store_touch_cb cb, void *ctx);
 /* ---- frozen view, at most one at a time ---- */
 
 struct store_view;
-/* Whether all changes since the last saved view are known. Not after databases
- * were cleared or swapped, or if too many keys were deleted. */
+/* Whether all changes since the last saved view are known. Not after large
+ * databases were cleared or swapped, or if too many keys were deleted. */
 bool store_knows_changes(const struct store *s);
 /* Whether half of the memory for deleted keys is used. */
 bool store_has_many_deleted(const struct store *s);

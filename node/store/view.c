@@ -11,7 +11,8 @@
  * no key is in both. Items are removed from `aside` when they are shown.
  *
  * A view of changes shows only items from the epoch `since` on, and a key in
- * `deleted` unless there is such an item: it was added again.
+ * `deleted` unless there is such an item: it was added again. Of a database
+ * that was swapped since then, it shows all items.
  *
  * A run (run.h) is kept or moved aside whole. The view shows its elements as
  * items of their own, and in a view of changes only those that have changed.
@@ -69,20 +70,22 @@ int store_view_open(struct store *s, bool changes, struct store_view **out)
         return ERR_NOMEM;
     }
     epoch_begin(s);
-    for (unsigned i = 0; i < STORE_MAPS; i++) {
-        s->dbs[i].viewed_as = i;
-    }
     v->store = s;
     v->since = changes ? s->saved_epoch : 0;
+    for (unsigned i = 0; i < STORE_MAPS; i++) {
+        s->dbs[i].viewed_as = i;
+        v->dbs[i].since = s->dbs[i].swapped_epoch < v->since ? v->since : 0;
+    }
     deleted_begin(s, v);
     s->view = v;
     *out = v;
     return 0;
 }
 
-static bool view_shows(const struct store_view *v, const struct store_item *it)
+static bool view_shows(const struct store_view *v, unsigned db,
+                       const struct store_item *it)
 {
-    return it->epoch >= v->since && it->epoch < v->store->epoch;
+    return it->epoch >= v->dbs[db].since && it->epoch < v->store->epoch;
 }
 
 /* A key, or an element of a run, in one of the sources of a view. */
@@ -137,7 +140,7 @@ struct tree *store_view_aside(struct store_view *v, const struct store_db *db,
     struct tree *aside = &v->dbs[db->viewed_as].aside;
     struct cursor c;
 
-    if (!view_shows(v, item) || db->viewed_as < v->db) {
+    if (!view_shows(v, db->viewed_as, item) || db->viewed_as < v->db) {
         return NULL;
     }
     if (item_is_run(item)) {
@@ -211,10 +214,11 @@ static void view_search(struct store_view *v, struct view_merge *m)
 
     for (;;) {
         struct store_item *item =
-            tree_peek(&m->it, v->since, v->store->epoch, m->steps);
+            tree_peek(&m->it, v->dbs[v->db].since, v->store->epoch, m->steps);
         bool is_gone = item != NULL && is_dropped(v, m, item);
 
-        m->shows_ahead = item != NULL && !is_gone && view_shows(v, item) &&
+        m->shows_ahead = item != NULL && !is_gone &&
+                         view_shows(v, v->db, item) &&
                          cursor_enter(&m->ahead, item, v->last, v->since);
         m->ahead.item = item;
         if (item == NULL || m->shows_ahead) {

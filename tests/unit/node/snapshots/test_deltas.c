@@ -151,6 +151,50 @@ static void test_delta_that_failed_is_repeated_with_later_changes(void **state)
     fake_close(&n);
 }
 
+static void test_delta_after_a_small_clear_and_swap_is_small(void **state)
+{
+    (void)state;
+    open_with_base();
+    for (unsigned db = 1; db <= 2; db++) {
+        assert_int_equal(
+            store_set(n.view.store, db, bytes_of("k"), bytes_of("v"), 0, 0), 0);
+    }
+    set_key(0);
+    take();
+    store_clear(n.view.store, 1);
+    store_swap(n.view.store, 2, 3);
+    set_key(0);
+    take();
+    assert_int_equal(n.s->chain.n_files, 3);
+    assert_int_equal(last_file()->n_records, 1 + 2 + 1);
+    restart();
+    fake_close(&n);
+}
+
+/* Nothing else calls for a snapshot here. */
+static void test_delta_is_taken_before_deletions_force_a_base(void **state)
+{
+    unsigned n_deleted = 0;
+
+    (void)state;
+    open_with_base();
+    n.view.store->deleted_bytes_max = 16 * 1024;
+    while (!store_has_many_deleted(n.view.store)) {
+        char key[16];
+
+        if (n_deleted % 32 == 0) {
+            fake_advance(&n, FAKE_TICK_MS);
+        }
+        snprintf(key, sizeof key, "k%05u", n_deleted++);
+        fake_set(&n, key, NULL);
+    }
+    assert_int_equal(fake_stats(&n).n_done, 1);
+    fake_advance(&n, FAKE_TICK_MS);
+    assert_int_equal(n.s->chain.n_files, 2);
+    assert_int_equal(last_file()->n_records, n_deleted);
+    fake_close(&n);
+}
+
 static void test_delta_after_clear_is_a_base(void **state)
 {
     (void)state;
@@ -436,6 +480,8 @@ int main(void)
         cmocka_unit_test(test_expiries_of_base_and_delta_survive_a_restart),
         cmocka_unit_test(test_delta_after_a_restart_continues_the_chain),
         cmocka_unit_test(test_delta_that_failed_is_repeated_with_later_changes),
+        cmocka_unit_test(test_delta_after_a_small_clear_and_swap_is_small),
+        cmocka_unit_test(test_delta_is_taken_before_deletions_force_a_base),
         cmocka_unit_test(test_delta_after_clear_is_a_base),
         cmocka_unit_test(test_merge_of_many_deltas_bounds_the_chain),
         cmocka_unit_test(test_bases_deltas_and_merges_are_counted_apart),

@@ -431,7 +431,7 @@ static void test_retention_by_age_keeps_each_moment_restorable(void **state)
     }
 }
 
-/* After FLUSHDB or SWAPDB, the next snapshot is a base. */
+/* After a SWAPDB of all data, the next snapshot is a base. */
 static void test_retention_by_age_lets_a_threshold_take_no_base(void **state)
 {
     (void)state;

@@ -196,7 +196,78 @@ static void test_store_changes_of_an_unsaved_view_are_shown_again(void **state)
     store_free(s);
 }
 
-static void test_store_changes_are_unknown_after_clear(void **state)
+/* Much data in another database make the first ones small. */
+static void add_ballast(struct store *s, size_t size)
+{
+    static uint8_t zeros[8 * 1024 * 1024];
+
+    assert_int_equal(store_set(s, STORE_DATABASES - 1, text("ballast"),
+                               model_bytes(zeros, size), 0, 0),
+                     0);
+}
+
+static struct store *small_store(void)
+{
+    struct store *s = saved_store();
+
+    add_ballast(s, 1000);
+    store_set_saved(s);
+    return s;
+}
+
+static void test_store_changes_show_a_small_clear_as_deletions(void **state)
+{
+    struct store *s = small_store();
+    struct store_view *v;
+
+    (void)state;
+    set(s, "a", "2");
+    v = open_view(s, true);
+    store_clear(s, 0);
+    set(s, "b", "3");
+    assert_rest(v, "a=2 ");
+    store_view_close(v, true);
+    assert_changes(s, "a- b=3 c- d- ", true);
+    store_free(s);
+}
+
+static void test_store_changes_show_a_small_swap_once(void **state)
+{
+    struct store *s = small_store();
+
+    (void)state;
+    drop(s, "a");
+    store_swap(s, 0, 1);
+    assert_changes(s, "a- b- c- d- b=1 c=1 d=1 ", false);
+    (void)store_reclaim(s, SIZE_MAX);
+    assert_changes(s, "a- b- c- d- b=1 c=1 d=1 ", true);
+    assert_changes(s, "", true);
+    store_free(s);
+}
+
+static void test_store_changes_record_no_key_of_a_large_clear(void **state)
+{
+    enum { N_MAX = 100000 };
+
+    (void)state;
+    for (unsigned n = N_MAX; n <= N_MAX + 1; n++) {
+        struct store *s = NULL;
+
+        assert_int_equal(store_new(&s), 0);
+        add_ballast(s, (size_t)(N_MAX + 1) * DELETED_KEY_BYTES);
+        for (unsigned i = 0; i < n; i++) {
+            assert_int_equal(
+                store_set(s, 0, model_bytes(&i, sizeof i), text(""), 0, 0), 0);
+        }
+        store_set_saved(s);
+        store_clear(s, 0);
+        assert_int_equal(store_knows_changes(s), n == N_MAX);
+        assert_int_equal(s->n_deleted, n == N_MAX ? n : 0);
+        store_free(s);
+    }
+}
+
+static void test_store_changes_are_unknown_after_clearing_most(void **state)
 {
     struct store *s = saved_store();
     struct store_view *v = open_view(s, true);
@@ -275,12 +346,17 @@ static void test_store_changes_are_freed_by_clearing_no_key(void **state)
     store_free(s);
 }
 
-static void test_store_changes_are_unknown_after_swap(void **state)
+static void test_store_changes_are_unknown_after_swapping_much(void **state)
 {
-    struct store *s = saved_store();
+    struct store *s = small_store();
 
     (void)state;
+    add_ballast(s, 2000);
+    assert_int_equal(
+        store_copy(s, 0, text("half"), store_get(s, 15, text("ballast")), 0),
+        0);
     store_clear(s, 1); /* empty */
+    store_swap(s, 1, 2);
     assert_true(store_knows_changes(s));
     store_swap(s, 0, 1);
     assert_false(store_knows_changes(s));
@@ -302,6 +378,7 @@ struct run {
     struct contents saved;  /* on disk */
     uint64_t random;
     unsigned n_keys;
+    unsigned rarity; /* of a clear, and of a swap */
 };
 
 static void contents_clear(struct contents *c)
@@ -323,7 +400,7 @@ static void run_change(struct run *r)
     uint8_t key_space[MODEL_KEY_MAX];
     uint8_t value_space[MODEL_VALUE_MAX];
     struct bytes key = model_key(&r->random, r->n_keys, key_space);
-    uint64_t what = model_random(&r->random) % 20000;
+    uint64_t what = model_random(&r->random) % r->rarity;
     unsigned db = (unsigned)(model_random(&r->random) % RUN_DATABASES);
     struct model *m = &r->now.dbs[db];
 
@@ -335,7 +412,7 @@ static void run_change(struct run *r)
         r->now.dbs[0] = *m;
         *m = first;
         store_swap(r->store, 0, db);
-    } else if (what < 11000) {
+    } else if (what < r->rarity * 11 / 20) {
         struct bytes value = model_value(&r->random, value_space);
         assert_int_equal(store_set(r->store, db, key, value, 0, 0), 0);
         model_set(m, key, value);
@@ -357,7 +434,9 @@ static bool run_slice(struct run *r, struct store_view *v,
 
     for (size_t i = 0; i < n; i++) {
         struct bytes key = store_item_key(items[i]);
-        if (store_item_type(items[i]) == STORE_DELETED) {
+        if (db >= RUN_DATABASES) {
+            assert_true(bytes_is(key, "ballast"));
+        } else if (store_item_type(items[i]) == STORE_DELETED) {
             (void)model_delete(&disk->dbs[db], key);
         } else {
             model_set(&disk->dbs[db], key, store_item_value(items[i]));
@@ -419,6 +498,27 @@ static void run_one_view(struct run *r)
     store_check(r->store);
 }
 
+/* Returns how many of 60 views have shown only changes. */
+static unsigned run_views(unsigned n_keys, unsigned rarity, size_t ballast)
+{
+    struct run r = {.random = n_keys, .n_keys = n_keys, .rarity = rarity};
+    unsigned n_deltas = 0;
+
+    assert_int_equal(store_new(&r.store), 0);
+    add_ballast(r.store, ballast);
+    for (unsigned views = 0; views < 60; views++) {
+        n_deltas += store_knows_changes(r.store);
+        run_one_view(&r);
+        for (unsigned i = 0; i < n_keys / 8; i++) {
+            run_change(&r);
+        }
+    }
+    contents_clear(&r.now);
+    contents_clear(&r.saved);
+    store_free(r.store);
+    return n_deltas;
+}
+
 static void test_store_changes_random_match_the_model(void **state)
 {
     static const unsigned universe[] = {10, 200, 3000, 20000};
@@ -426,20 +526,17 @@ static void test_store_changes_random_match_the_model(void **state)
 
     (void)state;
     for (unsigned u = 0; u < 4; u++) {
-        struct run r = {.random = u + 1, .n_keys = universe[u]};
-        assert_int_equal(store_new(&r.store), 0);
-        for (unsigned views = 0; views < 60; views++) {
-            n_deltas += store_knows_changes(r.store);
-            run_one_view(&r);
-            for (unsigned i = 0; i < universe[u] / 8; i++) {
-                run_change(&r);
-            }
-        }
-        contents_clear(&r.now);
-        contents_clear(&r.saved);
-        store_free(r.store);
+        n_deltas += run_views(universe[u], 20000, 0);
     }
     assert_true(n_deltas > 60);
+}
+
+static void test_store_changes_of_small_databases_match_the_model(void **state)
+{
+    (void)state;
+    for (unsigned n_keys = 10; n_keys < 2000; n_keys *= 2) {
+        assert_true(run_views(n_keys, 20 + n_keys, 8000000) > 50);
+    }
 }
 
 int main(void)
@@ -451,12 +548,16 @@ int main(void)
         cmocka_unit_test(test_store_changes_show_a_write_into_a_large_value),
         cmocka_unit_test(test_store_changes_during_a_view_are_in_the_next),
         cmocka_unit_test(test_store_changes_of_an_unsaved_view_are_shown_again),
-        cmocka_unit_test(test_store_changes_are_unknown_after_clear),
+        cmocka_unit_test(test_store_changes_show_a_small_clear_as_deletions),
+        cmocka_unit_test(test_store_changes_show_a_small_swap_once),
+        cmocka_unit_test(test_store_changes_record_no_key_of_a_large_clear),
+        cmocka_unit_test(test_store_changes_are_unknown_after_clearing_most),
         cmocka_unit_test(test_store_changes_are_freed_by_clearing_no_key),
-        cmocka_unit_test(test_store_changes_are_unknown_after_swap),
+        cmocka_unit_test(test_store_changes_are_unknown_after_swapping_much),
         cmocka_unit_test(test_store_changes_limit_the_memory_of_deleted_keys),
         cmocka_unit_test(test_store_changes_skip_the_rest_of_the_tree),
         cmocka_unit_test(test_store_changes_random_match_the_model),
+        cmocka_unit_test(test_store_changes_of_small_databases_match_the_model),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

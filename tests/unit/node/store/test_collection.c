@@ -396,12 +396,25 @@ static void change(struct store *s, struct model *model)
     }
 }
 
+/* Another database has so much data that a delta can clear or swap those of the
+ * model. */
+static bool has_ballast;
+
+static void add_ballast(struct store *s)
+{
+    static uint8_t zeros[256 * 1024];
+
+    assert_int_equal(store_set(s, N_DBS, key_of(0),
+                               (struct bytes){zeros, sizeof zeros}, 0, 0),
+                     0);
+}
+
 static void clear_or_swap(struct store *s, struct model *m)
 {
     static struct model before;
 
     before = *m;
-    if (draw(8) == 0) {
+    if (!has_ballast && draw(8) == 0) {
         store_clear_all(s);
         memset(m, 0, sizeof *m);
     } else if (draw(2) == 0) {
@@ -475,7 +488,7 @@ static void step(struct world *w)
             assert_int_equal(store_begin_movable(i == 0 ? w->store : w->twin),
                              0);
         }
-        (draw(150) == 0 ? clear_or_swap : change)(
+        (draw(has_ballast ? 25 : 150) == 0 ? clear_or_swap : change)(
             i == 0 ? w->store : w->twin, i == 0 ? &w->model : &w->twin_model);
     }
     if (draw(8) == 0) {
@@ -548,6 +561,10 @@ static void run_rounds(unsigned n_rounds, unsigned first_movable)
     unsigned n_deltas = 0;
 
     w = (struct world){.store = new_store(), .twin = new_store()};
+    if (has_ballast) {
+        add_ballast(w.store);
+        add_ballast(w.twin);
+    }
     for (unsigned round = 0; round < n_rounds; round++) {
         w.has_movable = round >= first_movable;
         for (unsigned n = draw(50); n > 0; n--) {
@@ -585,6 +602,17 @@ static void test_collection_movable_ones_match_the_model(void **state)
     for (unsigned i = 0; i < 3; i++) {
         run_rounds(40, 8);
     }
+}
+
+static void test_collection_small_databases_match_the_model(void **state)
+{
+    (void)state;
+    seed = first_seed();
+    has_ballast = true;
+    run_rounds(40, UINT_MAX);
+    run_rounds(40, 8);
+    run_rounds(40, 0);
+    has_ballast = false;
 }
 
 /* ---- single cases ---- */
@@ -666,6 +694,39 @@ static void test_collection_move_changes_only_the_heads(void **state)
     assert_int_equal(store_move(s, 0, 5, key_of(0)), 0);
     assert_int_equal(count_changes(s), 2);
     store_check(s);
+    store_free(s);
+}
+
+static void test_collection_clear_changes_only_keys_and_ids(void **state)
+{
+    struct store *s = new_store();
+
+    (void)state;
+    add_ballast(s);
+    fill_hash(s, 0, 9000);
+    assert_int_equal(store_begin_movable(s), 0);
+    fill_hash(s, 1, 9000);
+    store_set_saved(s);
+    store_clear(s, 0);
+    assert_int_equal(count_changes(s), 2 * 2);
+    store_free(s);
+}
+
+static void test_collection_swap_changes_only_movable_heads(void **state)
+{
+    struct store *s = new_store();
+
+    (void)state;
+    add_ballast(s);
+    fill_hash(s, 1, 200);
+    store_set_saved(s);
+    store_swap(s, 0, 1);
+    assert_false(store_knows_changes(s));
+    assert_int_equal(store_begin_movable(s), 0);
+    fill_hash(s, 0, 9000);
+    store_set_saved(s);
+    store_swap(s, 0, 5);
+    assert_int_equal(count_changes(s), 2);
     store_free(s);
 }
 
@@ -805,6 +866,9 @@ int main(void)
         cmocka_unit_test(test_collection_random_changes_match_the_model),
         cmocka_unit_test(test_collection_movable_ones_match_the_model),
         cmocka_unit_test(test_collection_move_changes_only_the_heads),
+        cmocka_unit_test(test_collection_small_databases_match_the_model),
+        cmocka_unit_test(test_collection_clear_changes_only_keys_and_ids),
+        cmocka_unit_test(test_collection_swap_changes_only_movable_heads),
         cmocka_unit_test(test_collection_clear_frees_only_its_database),
         cmocka_unit_test(test_collection_element_of_other_id_fails_the_check),
         cmocka_unit_test(test_collection_delta_has_only_what_changed),
