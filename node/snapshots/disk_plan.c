@@ -6,49 +6,62 @@
 #include "util/number.h"
 
 enum {
-    SHORTEST_SEGMENTS = 4, /* the shortest log, in its smallest segments */
-    /* The other nodes on a volume write up to this many bases at a time. */
+    /* The log needs at least this many segments of the smallest size. */
+    SHORTEST_SEGMENTS = 4,
+    /* Several nodes may share a volume. The plan expects that the others write
+     * up to this many bases at the same time. */
     SHARED_BASES = 4,
-    ADVISED_BASES = 4, /* docs/PRODUCTION.md */
-    /* A base is taken to gain space if this part of the data has changed. */
+    /* docs/PRODUCTION.md advises a volume of this many times the data. */
+    ADVISED_BASES = 4,
+    /* A new base can free space once this part of the data has changed. */
     CHANGED_PART = 16,
-    /* A loan leaves this part of the volume free. */
+    /* Temporary files, such as an RDB file, must leave this part of the volume
+     * free, but no more than MARGIN_BYTES_MAX. */
     MARGIN_PART = 16,
     MARGIN_BYTES_MAX = 128 * 1024 * 1024
 };
 
-/* With a margin, because the data change until the base is taken. */
+/* The space that stays free for the next base. It includes a margin, because
+ * the data can grow until that base is taken. */
 static uint64_t reserve_bytes(const struct disk_facts *f)
 {
     return f->data.base_bytes + f->data.base_bytes / 8;
 }
 
+/* The likely size of the next delta: that of the new entries, but no more than
+ * all data. */
 static uint64_t delta_bytes(const struct disk_facts *f)
 {
     return number_min(f->data.added_bytes, f->data.likely_base_bytes);
 }
 
-/* Deltas and log would fill the disk of an outgrown follower. It stops
- * following instead, and can fetch a snapshot once the data have shrunk. */
+/* The space that a follower keeps free when the cluster has more data than its
+ * disk can hold. The follower stops storing entries before its log and deltas
+ * take that space. It can then fetch a snapshot once the data have shrunk. */
 static uint64_t return_bytes(const struct disk_facts *f)
 {
     return f->data.has_outgrown ? f->volume_bytes / 3 : 0;
 }
 
-/* The volume without the unfinished snapshots and the logs of other nodes. A
- * larger loss has another cause, and counts at once. */
+/* The size that the volume is expected to have in the long run.
+ *
+ * Other nodes on the same volume take space for their snapshots and logs, and
+ * soon return it. So a recent loss of space is ignored if those files can
+ * explain it. A larger loss has another cause, and counts at once. */
 static uint64_t lasting_volume(const struct disk_facts *f)
 {
     uint64_t loss = number_excess(f->recent_volume_bytes, f->volume_bytes);
-    /* Their logs can be long while this one is short of space. */
+    /* The logs of the other nodes can be long, even while a lack of space keeps
+     * the log of this node short. */
     uint64_t log = number_max(f->log.file_bytes, 2 * reserve_bytes(f));
 
     return f->volume_bytes +
            (loss <= SHARED_BASES * (reserve_bytes(f) + log) ? loss : 0);
 }
 
-/* Only a base shows how small the data are on disk, and drops what the deltas
- * have replaced or deleted. */
+/* Whether a new base fits and is worth writing. It drops the replaced and
+ * deleted data from the chain. It also shows how well the present data
+ * compress, which the node can only estimate until then. */
 static bool base_helps(const struct disk_facts *f, const struct disk_plan *p)
 {
     return p->base_fits &&
@@ -56,8 +69,9 @@ static bool base_helps(const struct disk_facts *f, const struct disk_plan *p)
                                       f->data.base_bytes / CHANGED_PART);
 }
 
-/* Whether the dead data of such a chain take over a quarter of what two bases
- * leave. Below that, a follower can hold the leader's chain next to its own. */
+/* Whether a chain of this size holds too much replaced and deleted data. The
+ * limit is a quarter of the space that remains after two bases. Below that
+ * limit, a follower can store the leader's chain next to its own. */
 static bool is_wasteful(const struct disk_facts *f, uint64_t chain_bytes)
 {
     uint64_t base = f->data.likely_base_bytes;
@@ -67,9 +81,12 @@ static bool is_wasteful(const struct disk_facts *f, uint64_t chain_bytes)
 
 /* ---- the shares ---- */
 
-/* The volume must hold two bases, and half a base for the log, the deltas and a
- * wrong estimate. A write takes its size twice: in the log, and in the next
- * base. */
+/* Divide the volume among the chain, the next base, the log and other files.
+ *
+ * The volume must hold two bases, and half a base more for the log, the deltas
+ * and errors of the estimate. So a base may take two fifths of the volume. A
+ * write needs its size twice, in the log and in the next base, so writes may
+ * add only half of the space that the log has left. */
 static void share_volume(const struct disk_facts *f, struct disk_plan *p)
 {
     uint64_t shortest = SHORTEST_SEGMENTS * f->log.segment_bytes_min;
@@ -82,6 +99,8 @@ static void share_volume(const struct disk_facts *f, struct disk_plan *p)
     p->base_fits = p->free_bytes >= base && f->barred == DISK_JOB_NONE;
     p->fetch_fits = p->free_bytes >= f->fetch_bytes;
     p->log.bytes = log;
+    /* The log usually stays below its limit. That leaves space for a burst of
+     * writes, and for the bases of other nodes on the volume. */
     p->log.usual_bytes =
         log - number_max(number_min(log / 4, 4 * f->log.segment_bytes_max),
                          number_min(log / 3 * 2, SHARED_BASES * base));
@@ -90,7 +109,8 @@ static void share_volume(const struct disk_facts *f, struct disk_plan *p)
     p->spare_bytes =
         number_excess(log, f->log.used_bytes + f->log.segment_bytes) / 2;
     if (f->awaits_retry) {
-        p->spare_bytes = 0; /* the next try needs what is left */
+        /* A job has failed for lack of space, and its retry needs the rest. */
+        p->spare_bytes = 0;
     }
     p->loan_bytes =
         number_excess(p->free_bytes, number_min(f->volume_bytes / MARGIN_PART,
@@ -108,9 +128,12 @@ static void share_volume(const struct disk_facts *f, struct disk_plan *p)
         number_excess(f->volume_bytes, ADVISED_BASES * base + 2 * shortest);
 }
 
-/* If the free files of the log would make space for no snapshot, they are
- * needed for the deletions after which one fits. So is most of the space: a
- * short command such as COPY can add more data than the disk holds. */
+/* Handle a disk on which no snapshot would fit, even if the log deleted its
+ * free files. Only deletions by clients can then help, and the node must be
+ * able to log them. So the log keeps its free files, and may use most of the
+ * remaining space. A disk can get into this state despite the limits on writes,
+ * because a short command such as COPY can add more data than the disk holds.
+ */
 static void keep_log_for_deletions(const struct disk_facts *f,
                                    struct disk_plan *p)
 {
@@ -128,7 +151,12 @@ static void keep_log_for_deletions(const struct disk_facts *f,
 
 /* ---- the jobs ---- */
 
-/* Whether a new base is due for the space that it frees. */
+/* Whether to write a new base now, in order to free space. The reasons are, in
+ * order:
+ * - The disk is short.
+ * - The log has little space, and the chain has much replaced or deleted data.
+ * - The data have shrunk, and a base would give the log much more space.
+ * - A follower with a full disk may be able to fetch a smaller chain. */
 static bool wants_base(const struct disk_facts *f, const struct disk_plan *p)
 {
     uint64_t base = f->data.likely_base_bytes;
@@ -141,13 +169,18 @@ static bool wants_base(const struct disk_facts *f, const struct disk_plan *p)
              (f->data.has_shrunk || f->chain_bytes > base + base / 8)));
 }
 
-/* A delta must leave the space of the next base. If no base fits and none is
- * being merged, a delta still frees the log. */
+/* Choose whether the next snapshot is a delta or a base, or has to wait.
+ *
+ * A delta must not take the space that is reserved for the next base. If it
+ * would, the node takes the base now, or waits for a running merge to end. If
+ * no base fits anyway, the node still takes the delta, which lets it release
+ * log segments. */
 static void choose_snapshot(const struct disk_facts *f, struct disk_plan *p)
 {
     uint64_t delta = delta_bytes(f);
     bool displaces_base = p->free_bytes < reserve_bytes(f) + delta;
-    /* Such deltas pile up faster than they are merged, on each node. */
+    /* Deltas of over half a base accumulate faster than merges remove them. If
+     * several nodes do that on one small volume, they fill it. */
     bool crowds_volume = delta > f->data.likely_base_bytes / 2 &&
                          p->free_bytes < 2 * SHARED_BASES * reserve_bytes(f);
     bool takes_base =
@@ -166,7 +199,9 @@ static void choose_snapshot(const struct disk_facts *f, struct disk_plan *p)
     }
 }
 
-/* needs_log: something waits for the space that the log takes. */
+/* Choose the job that frees space, the cheapest first: release retained log,
+ * take a snapshot, or merge the chain. needs_log: a write, a fetched snapshot
+ * or an RDB file waits for space that the log takes now. */
 static void choose_job(const struct disk_facts *f, struct disk_plan *p,
                        bool needs_log)
 {
@@ -193,8 +228,10 @@ static void choose_job(const struct disk_facts *f, struct disk_plan *p,
 
 /* ---- the writes ---- */
 
-/* Whether the data are known to be too large, whatever job runs. A follower
- * cannot make writes wait, so there another base would always be due. */
+/* Whether the data are too large for the volume, so that no job can help. That
+ * is known if the last base was too large, and it stays so while the disk is
+ * full. A follower receives entries even then. Without this rule, those changes
+ * would make it write one base after another and never report a full disk. */
 static bool has_too_much_data(const struct disk_facts *f,
                               const struct disk_plan *p)
 {
@@ -204,13 +241,18 @@ static bool has_too_much_data(const struct disk_facts *f,
              !f->data.has_shrunk));
 }
 
-/* Until a base shows the size of the data, its likely size counts. Compressible
- * data would otherwise stop all writes during each such base. */
+/* Decide how much writes may add now, which writes wait for space, and whether
+ * the disk is full.
+ *
+ * The upper bound for a base assumes that new data do not compress. While a job
+ * runs or a base can correct that bound, the likely size counts instead.
+ * Otherwise, data that compress well would stop all writes during that base. */
 static void admit_writes(const struct disk_facts *f, struct disk_plan *p)
 {
     bool awaits_others =
         lasting_volume(f) > f->volume_bytes + DISK_SMALL_WRITE_BYTES;
-    /* With the margin of base_bytes, by which writes resume after deletions. */
+    /* Add the margin that base_bytes includes too. Both sizes then let writes
+     * resume after the same amount of deletions. */
     uint64_t likely_growth =
         number_max(p->growth_bytes, number_excess(p->base_bytes_max,
                                                   f->data.likely_base_bytes +
@@ -222,12 +264,13 @@ static void admit_writes(const struct disk_facts *f, struct disk_plan *p)
         p->growth_bytes = likely_growth;
         p->wait_bytes = f->volume_bytes + DISK_SMALL_WRITE_BYTES;
     } else if (p->is_freeing || awaits_others) {
-        /* A base may fit afterwards. */
+        /* Space is about to be freed, and a base may fit then. */
         p->wait_bytes = likely_growth;
     } else {
         p->wait_bytes = number_min(p->growth_bytes, p->spare_bytes);
     }
-    /* What other nodes have just taken may be permanent. */
+    /* Other nodes may never return the space that they have just taken, so no
+     * write is admitted against that space. */
     p->admit_bytes = number_min(
         p->spare_bytes,
         number_excess(
@@ -249,7 +292,7 @@ static void check(const struct disk_facts *f, const struct disk_plan *p)
            p->log.bytes <= number_excess(space, f->data.base_bytes));
     assert(p->log.bytes <= number_excess(space, f->fetch_bytes));
     assert(p->log.usual_bytes <= p->log.bytes);
-    /* So do the writes that are admitted. */
+    /* The admitted writes leave the space of a base too. */
     assert(2 * p->spare_bytes <=
            number_excess(space, f->log.used_bytes + f->data.base_bytes));
     assert(p->state >= DISK_SHORT ||

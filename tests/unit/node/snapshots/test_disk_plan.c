@@ -251,9 +251,35 @@ static void test_plan_large_delta_needs_a_large_volume(void **state)
     assert_int_equal(disk_plan_decide(&f).snapshot, DISK_JOB_BASE);
 }
 
+/* Too little has changed to gain space by a base. */
+static void test_plan_delta_leaves_the_space_of_the_next_base(void **state)
+{
+    struct disk_facts f = node(232 * MIB, 100 * MIB);
+    (void)state;
+    overwrite(&f, 5 * MIB);
+    assert_int_equal(disk_plan_decide(&f).snapshot, DISK_JOB_DELTA);
+    f.volume_bytes = 220 * MIB;
+    assert_int_equal(disk_plan_decide(&f).snapshot, DISK_JOB_BASE);
+}
+
+static void test_plan_delta_leaves_the_space_of_a_merge(void **state)
+{
+    struct disk_facts f = node(370 * MIB, 100 * MIB);
+    (void)state;
+    f.chain_bytes += f.chain_delta_bytes = 100 * MIB;
+    f.is_merging = true;
+    overwrite(&f, 20 * MIB);
+    assert_int_equal(disk_plan_decide(&f).snapshot, DISK_JOB_DELTA);
+    f.volume_bytes = 345 * MIB;
+    assert_int_not_equal(disk_plan_decide(&f).state, DISK_SHORT);
+    assert_int_equal(disk_plan_decide(&f).snapshot, DISK_JOB_NONE);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_plan_delta_leaves_the_space_of_the_next_base),
+        cmocka_unit_test(test_plan_delta_leaves_the_space_of_a_merge),
         cmocka_unit_test(test_plan_large_delta_needs_a_large_volume),
         cmocka_unit_test(test_plan_writes_resume_after_a_sixteenth_is_deleted),
         cmocka_unit_test(test_plan_rdb_displaces_the_log_if_it_then_fits),
