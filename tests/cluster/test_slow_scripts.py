@@ -14,6 +14,15 @@ BATCH = 5000
 BEGUN = "redis.call('incr', 'n') redis.log(redis.LOG_WARNING, 'begun') "
 ENDLESS = BEGUN + 'while true do end'
 TIMED = BEGUN + "for i = 1, ARGV[1] do end return redis.call('get', 'n')"
+CHANGE_IN_PLACE = """redis.call('setrange', 'large', 100, 'first')
+                     redis.call('setrange', 'large', 102, 'overlap')
+                     redis.call('setbit', 'large', 800007, 1)
+                     redis.call('append', 'large', 'tail')
+                     redis.call('setrange', 'small', 1, 'x')
+                     redis.call('rename', 'renamed', 'new')
+                     redis.call('setrange', 'new', 5, 'x')
+                     redis.call('lset', 'list', 250, 'xyz')
+                     redis.call('hset', 'hash', 500, 'xyz') """
 LOOPS_MAX = 10 ** 10
 FILL = """for i = tonumber(ARGV[1]), ARGV[1] + ARGV[2] - 1 do
               redis.call('hset', 'job:' .. i, 'name', 'mail', 'data', '{}')
@@ -72,6 +81,22 @@ class SlowScripts(unittest.TestCase):
             self.assert_refused(script, 'SCRIPT KILL and had no effect')
             self.assertIsNone(origin.call('GET', 'n'))
             self.assert_refused(self.send(killer, 'SCRIPT', 'KILL'), '^NOTBUSY')
+
+    def test_undo_leaves_the_leader_with_the_bytes_of_its_followers(self):
+        """An undo restores the stored hashes, so the state hash cannot show wrong bytes."""
+        large = ''.join(f'{i:07} ' for i in range(20000))
+        self.leader.call('MSET', 'large', large, 'small', 'abcdef', 'renamed', large)
+        self.leader.call('RPUSH', 'list', *range(500))
+        self.leader.call('HSET', 'hash', *range(1000))
+        reads = [('MGET', 'large', 'small', 'renamed', 'new'), ('LRANGE', 'list', 0, -1),
+                 ('HGETALL', 'hash')]
+        before = [self.leader.call(*read) for read in reads]
+        script = self.begin(self.leader, CHANGE_IN_PLACE + ENDLESS)
+        self.assertEqual(self.leader.call('SCRIPT', 'KILL'), 'OK')
+        self.assert_refused(script, 'had no effect')
+        for node in self.cluster.nodes:  # each node reads its own store
+            for read, reply in zip(reads, before):
+                self.assertTrue(node.call(*read) == reply, f'{read[0]} differs on {node}')
 
     def test_kill_discards_the_whole_transaction(self):
         n_begun = self.leader.logged().count('text="begun"')
