@@ -213,7 +213,7 @@ bool heal_needs_base(const struct snapshots *s)
 
 bool heal_is_urgent(const struct snapshots *s)
 {
-    return s->heal.is_stopping && s->heal.report.is_damaged;
+    return s->heal.report.is_damaged;
 }
 
 void heal_snapshot_failed(struct snapshots *s, int status,

@@ -239,7 +239,7 @@ static void next_step(struct snapshots *s)
             return;
         }
         m->status = prepare_chain(m);
-    } else if (!pace_allows(&m->pace, s, m->bytes / N_PASSES) &&
+    } else if (!pace_allows(&m->pace, s, m->bytes) &&
                s->chain.n_files < SNAPSHOT_FILES_MAX) {
         return; /* but a full chain delays the next snapshot */
     }
@@ -325,7 +325,7 @@ static void merger_start(struct snapshots *s, unsigned first, unsigned end)
     m->first = first;
     m->end = end;
     m->started_ms = snapshots_now_ms(s);
-    pace_init(&m->pace, s);
+    pace_init(&m->pace, s, N_PASSES);
     s->merger = m;
     disk_update(s);
     next_step(s);

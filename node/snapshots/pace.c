@@ -5,7 +5,6 @@
 
 enum {
     CLIENT_FACTOR = 3,
-    LEAST_PART = 6,
     TICK_US = 100 * 1000,
     /* The loop's time to start a step and to learn of its end. */
     HANDOVER_US = 50,
@@ -21,12 +20,13 @@ static void read_totals(struct pace *p, const struct snapshots *s,
     p->log_us = log->write_us_total + log->sync_us_total;
 }
 
-void pace_init(struct pace *p, const struct snapshots *s)
+void pace_init(struct pace *p, const struct snapshots *s, unsigned n_passes)
 {
     struct raftlog_stats log;
 
     raftlog_get_stats(s->log, &log);
-    *p = (struct pace){.credit_us = TICK_US / LEAST_PART,
+    *p = (struct pace){.n_passes = n_passes,
+                       .started_ms = snapshots_now_ms(s),
                        .plain_bytes = log.plain_bytes,
                        .job_us = s->io.job_us,
                        .ctx = s->io.ctx};
@@ -44,8 +44,7 @@ static void raise_credit(struct pace *p, const struct snapshots *s,
     us = number_excess(p->now_us, last.now_us);
     used_us = number_max(number_excess(p->loop_us, last.loop_us),
                          number_excess(p->log_us, last.log_us));
-    p->credit_us += (int64_t)number_max(
-        number_excess(us, CLIENT_FACTOR * used_us), us / LEAST_PART);
+    p->credit_us += (int64_t)number_excess(us, CLIENT_FACTOR * used_us);
     if (p->credit_us > TICK_US) {
         p->credit_us = TICK_US;
     }
@@ -53,15 +52,18 @@ static void raise_credit(struct pace *p, const struct snapshots *s,
 
 bool pace_allows(struct pace *p, const struct snapshots *s, uint64_t bytes)
 {
+    /* Until the next tick, where a pause would end. */
+    uint64_t ms = snapshots_now_ms(s) - p->started_ms + TICK_US / 1000;
     struct raftlog_stats log;
 
-    if (p->credit_us > 0) {
+    if (p->credit_us >= 0) {
         return true;
     }
     raftlog_get_stats(s->log, &log);
     raise_credit(p, s, &log);
-    return p->credit_us > 0 || disk_is_short(s) ||
-           bytes < log.plain_bytes - p->plain_bytes;
+    return p->credit_us >= 0 || disk_is_short(s) || heal_is_urgent(s) ||
+           bytes < s->options->compact_rate_bytes / 1000 * ms ||
+           bytes / p->n_passes < log.plain_bytes - p->plain_bytes;
 }
 
 void pace_run(struct pace *p, void (*step)(void *arg), void *arg)

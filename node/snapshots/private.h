@@ -390,7 +390,7 @@ void heal_found(struct snapshots *s, const char *part,
                 const struct err_info *info);
 /* Whether to take a base now, even if nothing has changed. */
 bool heal_needs_base(const struct snapshots *s);
-/* Whether a stop waits for the healing, so that it must not pause. */
+/* Whether the memory may be the last copy of some data, so no job may pause. */
 bool heal_is_urgent(const struct snapshots *s);
 void heal_snapshot_failed(struct snapshots *s, int status,
                           const struct err_info *info);

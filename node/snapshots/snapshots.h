@@ -51,7 +51,7 @@ struct snapshots_options {
     bool bounds_trailing;      /* by the cost of a snapshot */
     uint64_t log_retention_ms; /* files sealed more recently; 0: not by age */
     uint64_t log_retention_bytes; /* at most; 0: no limit */
-    uint64_t compact_rate_bytes;  /* per second, for estimates (replay.c) */
+    uint64_t compact_rate_bytes;  /* per second; see pace.h and replay.c */
     bool may_hide_quota;          /* the file system, from statvfs (quota.c) */
 };
 

@@ -156,7 +156,7 @@ static bool must_pause(struct snapshotter *t)
 {
     const struct snapshots *s = t->owner;
     if (snapshots_is_receiving(s) || heal_is_urgent(s)) {
-        return false; /* an installation or a stop waits for this snapshot */
+        return false; /* an installation or a healing waits for it */
     }
     if (t->finishing) {
         return t->meta.from == 0 && !t->requested && compaction_must_wait(s);
@@ -354,7 +354,7 @@ int snapshotter_start(struct snapshots *s, const char *reason, bool requested)
     t->started_ms = snapshots_now_ms(s);
     t->started_us = node_io_now_us(&s->io);
     t->log_written = log.plain_bytes;
-    pace_init(&t->pace, s);
+    pace_init(&t->pace, s, 1);
     s->snapshotter = t;
     t->work_us = s->replay.total_us;
     compaction_started(&s->compaction,

@@ -9,6 +9,7 @@ enum {
     SEGMENT = 8 * 1024 * 1024,
     N_STEPS = 20,
     N_KEYS = N_STEPS * 256,
+    DATA_BYTES = N_KEYS * 25,
     STEP_MS = 50,
     WORK_MS = N_STEPS * STEP_MS,
     MIB = 1024 * 1024
@@ -40,6 +41,7 @@ static int setup(void **state)
     fake_open(&n, 1, SEGMENT);
     set_keys(N_KEYS, 20);
     n.step_us = STEP_MS * UINT64_C(1000);
+    n.options.compact_rate_bytes = 1000; /* too low to matter */
     return 0;
 }
 
@@ -94,11 +96,20 @@ static void test_pace_with_a_used_disk_gives_the_rest(void **state)
     assert_in_range(base_ms(20), WORK_MS * 23 / 10, WORK_MS * 27 / 10);
 }
 
-static void test_pace_under_full_load_gives_a_sixth(void **state)
+/* One client that waits for each sync keeps the log writing all the time. */
+static void test_pace_with_a_steady_writer_keeps_the_least_rate(void **state)
 {
     (void)state;
+    n.options.compact_rate_bytes = DATA_BYTES;
+    assert_in_range(base_ms(100), 800, 1100);
+}
+
+static void test_pace_under_full_load_keeps_the_least_rate(void **state)
+{
+    (void)state;
+    n.options.compact_rate_bytes = DATA_BYTES / 4;
     n.loop_percent = 100;
-    assert_in_range(base_ms(100), WORK_MS * 55 / 10, WORK_MS * 65 / 10);
+    assert_in_range(base_ms(100), 3600, 4400);
 }
 
 static void test_pace_after_a_stall_continues_soon(void **state)
@@ -142,6 +153,19 @@ static void test_pace_with_short_memory_has_no_pause(void **state)
     assert_int_equal(fake_stats(&n).n_done, 1);
 }
 
+/* The memory is the only copy of the data that the base had. */
+static void test_pace_of_a_healing_has_no_pause(void **state)
+{
+    (void)state;
+    (void)base_ms(0);
+    n.loop_percent = 100;
+    fake_damage(&n, &n.s->chain.files[0]);
+    snapshots_check(n.s);
+    fake_advance(&n, 5 * FAKE_TICK_MS);
+    assert_int_equal(fake_stats(&n).heal.n_found, 1);
+    assert_int_equal(fake_stats(&n).n_done, 2);
+}
+
 static void test_pace_before_a_stop_has_no_pause(void **state)
 {
     (void)state;
@@ -175,7 +199,7 @@ static void test_pace_of_a_merge_rises_when_clients_leave(void **state)
     (void)state;
     begin_merge();
     n.loop_percent = 0;
-    fake_advance(&n, 300);
+    fake_advance(&n, 700); /* a pause as long as its last step */
     assert_int_equal(n.s->chain.n_files, 1);
 }
 
@@ -242,11 +266,13 @@ int main(void)
         TEST(test_pace_without_clients_gives_all_time),
         TEST(test_pace_with_a_used_loop_gives_the_rest),
         TEST(test_pace_with_a_used_disk_gives_the_rest),
-        TEST(test_pace_under_full_load_gives_a_sixth),
+        TEST(test_pace_with_a_steady_writer_keeps_the_least_rate),
+        TEST(test_pace_under_full_load_keeps_the_least_rate),
         TEST(test_pace_after_a_stall_continues_soon),
         TEST(test_pace_keeps_up_with_the_log),
         TEST(test_pace_with_a_short_disk_has_no_pause),
         TEST(test_pace_with_short_memory_has_no_pause),
+        TEST(test_pace_of_a_healing_has_no_pause),
         TEST(test_pace_before_a_stop_has_no_pause),
         TEST(test_pace_of_a_merge_rises_when_clients_leave),
         TEST(test_pace_of_a_merge_keeps_up_with_the_log),

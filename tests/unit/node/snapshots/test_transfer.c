@@ -96,6 +96,7 @@ static void test_transfer_during_a_throttled_snapshot_succeeds(void **state)
     (void)state;
     setup();
     set_keys(&b, N_KEYS / 2);
+    b.options.compact_rate_bytes = 1;
     b.step_us = 500000;
     assert_int_equal(snapshots_take(b.s), 0);
     fake_settle(&b);
@@ -483,6 +484,7 @@ static void test_transfer_during_a_new_base_starts_again(void **state)
     take_delta(&a);
     store_clear(b.view.store, 0);
     set_keys(&b, N_KEYS / 4);
+    b.options.compact_rate_bytes = 1;
     b.step_us = 500000;
     assert_int_equal(snapshots_take(b.s), 0);
     fake_settle(&b);
