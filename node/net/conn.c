@@ -165,6 +165,9 @@ void conn_check_time(struct conn *c, uint64_t now_ms)
         }
         return;
     }
+    if (c->is_reset && now_ms - c->read_ms > o->request_timeout_ms) {
+        session_give_up(c->session); /* also if it has not waited */
+    }
     if (c->chunk == NULL) {
         c->progress_ms = now_ms;
     } else if (now_ms - c->progress_ms > (session_has_write_reply(c->session)

@@ -63,6 +63,7 @@ struct conn {
     bool reading;         /* uv_read_start is in effect */
     bool dirty;           /* in server->dirty */
     bool eof;             /* the client has shut down its side */
+    bool is_reset;        /* see conn_reset */
     bool answered;        /* replies were sent since the last input */
     bool sends_little;    /* the last read had less than CONN_BULK_BYTES */
     bool refused;         /* in server->n_refused_here */
@@ -142,6 +143,10 @@ void conn_update_reading(struct conn *c);
 /* Handle a read of n bytes, UV_EOF or another error of libuv. data: borrowed;
  * the free space of c->in, unless c->in is empty. */
 void conn_received(struct conn *c, const uint8_t *data, ssize_t n);
+/* The socket has failed. Treat that as the end of the input, so that the writes
+ * of the client keep their place. Each call discards the output, or closes c if
+ * no write is left. */
+void conn_reset(struct conn *c);
 /* End the session with an error after all earlier replies. */
 void conn_fail(struct conn *c, const char *error);
 /* Update the total size of buffered input, with the memory of its parser. Drop

@@ -222,7 +222,7 @@ static void read_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *buf)
     if (space > CONN_SCRATCH_BYTES && conn_must_queue_upload(c)) {
         space = CONN_SCRATCH_BYTES;
     }
-    /* With size 0 the read fails with UV_ENOBUFS, which closes c. */
+    /* With size 0 the read fails with UV_ENOBUFS, which ends the input. */
     *buf = uv_buf_init((char *)at, at != NULL ? io_size(space) : 0);
 }
 
@@ -235,8 +235,8 @@ static bool has_given_up(const struct conn *c)
         session_is_blocked(c->session) || session_is_gateway(c->session)) {
         return false;
     }
-    /* TLS ends with data, so the kernel sees no wait. */
-    if (c->stream.ssl != NULL ||
+    /* The kernel does not time a reset, and TLS ends with data. */
+    if (c->is_reset || c->stream.ssl != NULL ||
         !listen_quiet_before_end(&c->stream.tcp, &quiet_ms)) {
         quiet_ms = run_clock_loop_ms(c->server->loop) -
                    number_max(c->read_ms, c->sent_ms);
@@ -254,6 +254,33 @@ static void half_closed(struct conn *c)
     conn_count_input(c);
     session_end(c->session);
     conn_output_added(c);
+}
+
+static void end_input(struct conn *c)
+{
+    c->eof = true;
+    conn_update_reading(c);
+    if (has_given_up(c)) {
+        session_give_up(c->session);
+    }
+    if (!c->paused || session_is_blocked(c->session)) {
+        half_closed(c);
+    }
+}
+
+void conn_reset(struct conn *c)
+{
+    c->is_reset = true;
+    if (c->state < CONN_LINGER && !c->eof) {
+        end_input(c);
+    }
+    if (c->state >= CONN_LINGER || c->chunk != NULL ||
+        session_finished(c->session) || !session_has_writes(c->session)) {
+        conn_close(c);
+        return;
+    }
+    buffer_clear(session_output(c->session));
+    session_resume(c->session);
 }
 
 /* A client writes each TLS record separately. If it uses Nagle's algorithm, the
@@ -276,14 +303,7 @@ void conn_received(struct conn *c, const uint8_t *data, ssize_t n)
         return;
     }
     if (n == UV_EOF && c->state < CONN_LINGER) {
-        c->eof = true;
-        conn_update_reading(c);
-        if (has_given_up(c)) {
-            session_give_up(c->session);
-        }
-        if (!c->paused || session_is_blocked(c->session)) {
-            half_closed(c);
-        }
+        end_input(c);
         return;
     }
     if (n == UV_ENOBUFS &&
@@ -296,7 +316,7 @@ void conn_received(struct conn *c, const uint8_t *data, ssize_t n)
         return;
     }
     if (n < 0) {
-        conn_close(c);
+        conn_reset(c);
         return;
     }
     if (c->state != CONN_OPEN) {

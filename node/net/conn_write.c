@@ -159,6 +159,10 @@ void conn_flush(struct conn *c)
         conn_close(c); /* A reply is incomplete, so no other can follow. */
         return;
     }
+    if (c->is_reset) {
+        conn_reset(c);
+        return;
+    }
     if (c->server->finishing && c->state == CONN_OPEN) {
         end_if_idle(c);
     }
@@ -176,7 +180,7 @@ void conn_flush(struct conn *c)
             return;
         }
         if (n < 0) {
-            conn_close(c);
+            conn_reset(c);
             return;
         }
         conn_count_sent(c, (size_t)n);

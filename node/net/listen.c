@@ -241,7 +241,7 @@ bool listen_quiet_before_end(const uv_tcp_t *tcp, uint64_t *ms)
 
     if (uv_fileno((const uv_handle_t *)tcp, &fd) != 0 ||
         getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &size) != 0 ||
-        info.tcpi_state != TCP_CLOSE_WAIT) {
+        (info.tcpi_state != TCP_CLOSE_WAIT && info.tcpi_state != TCP_CLOSE)) {
         return false;
     }
     /* These are ages. The last segment with an ACK is the one with the FIN. */

@@ -45,7 +45,7 @@ struct server_options {
     bool is_held;            /* new clients wait until server_release */
     uint64_t max_clients;
     uint64_t idle_timeout_ms; /* 0: never */
-    uint64_t stall_timeout_ms;
+    uint64_t stall_timeout_ms, request_timeout_ms;
     uint64_t request_bytes_max;  /* 0: 32 MiB */
     uint64_t total_output_bytes; /* replies that clients have not accepted */
     uint64_t read_ahead_bytes;

@@ -132,6 +132,13 @@ bool session_is_idle(const struct session *session)
     return session_first(session) == NULL;
 }
 
+bool session_has_writes(const struct session *session)
+{
+    const struct request *next = session->requests.unstarted;
+    return session->requests.n_writes > 0 ||
+           (next != NULL && next->kind == REQUEST_WRITE);
+}
+
 bool session_is_blocked(const struct session *session)
 {
     return blocked_is_waiting(session) || changes_is_waiting(session) ||

@@ -129,14 +129,15 @@ void session_fail(struct session *session, const char *error);
 /* End the session after the client has sent its last request. session_finished
  * returns true when all are answered, up to one that may wait for elements. */
 void session_end(struct session *session);
-/* The client has waited in vain before it ended its input. Under pressure, its
- * requests get -BUSY (node/session/intake.h). */
+/* The client has waited in vain before it ended its input. In an overload, its
+ * waiting requests get -BUSY (node/session/intake.h). */
 void session_give_up(struct session *session);
-/* Whether many clients have recently done so. */
+/* Whether a client has recently given up in an overload. */
 bool service_loses_clients(struct service *service);
-bool session_ready(const struct session *session);    /* accepts requests */
-bool session_is_idle(const struct session *session);  /* has none */
-bool session_finished(const struct session *session); /* close when sent */
+bool session_ready(const struct session *session);      /* accepts requests */
+bool session_is_idle(const struct session *session);    /* has none */
+bool session_finished(const struct session *session);   /* close when sent */
+bool session_has_writes(const struct session *session); /* begun, or next */
 /* Whether its first request waits for elements. Such a client is not idle, and
  * the end of its input must be reported at once. */
 bool session_is_blocked(const struct session *session);

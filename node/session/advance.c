@@ -208,6 +208,7 @@ void advance_all(struct core *s)
             session_activate_all(s);
         }
         forward_dispatch(s); /* may refuse writes, which activates sessions */
+        intake_check_load(s);
     } while (!list_is_empty(&s->sessions.active) && !core_budget_spent(s));
     while ((session = session_pop_dirty(s)) != NULL) {
         session->output_cb(session->ctx);
@@ -221,9 +222,6 @@ void session_drop_requests(struct session *session)
      * here too, they could run out of order. */
     bool has_lost_link = session->relay != NULL && !session->relay->has_left;
     struct request *r;
-    if (intake_exempt(session)) {
-        session_start_now(session);
-    }
     intake_leave(session);
     while ((r = session_first(session)) != NULL) {
         if (r->state == REQUEST_WRITING && forward_may_run(s, r->write_id) &&

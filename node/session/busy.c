@@ -70,15 +70,20 @@ static void recall_after_end_of_input(struct session *session)
     session->busy.refuses_scripts |= follows_script;
 }
 
-void busy_refuse_all(struct session *session)
+void busy_refuse_waiting(struct session *session)
 {
+    bool is_needed = false; /* by this or a later write, which may run */
+
     session->busy.is_overloaded = session->busy.refuses_writes = true;
-    for (struct request *r = session_first(session); r != NULL;
-         r = request_after(r)) {
-        if (r->kind == REQUEST_READ && r->handler == NULL &&
-            r->state != REQUEST_DONE) {
+    for (struct list_link *at = session->requests.list.last; at != NULL;
+         at = at->previous) {
+        struct request *r = LIST_ITEM(at, struct request, link);
+
+        is_needed |= r->state == REQUEST_WRITING &&
+                     forward_may_run(r->core, r->write_id);
+        if (r->kind == REQUEST_READ && r->state != REQUEST_DONE) {
             refuse(r);
-        } else {
+        } else if (!is_needed) {
             recall_once(r);
         }
     }

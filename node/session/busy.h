@@ -64,10 +64,12 @@ bool busy_handle_overdue(struct request *r);
  * recalled. A gateway may still send the rest of the client's pipeline after
  * that recall. */
 bool busy_refuses(struct request *r);
-/* Under overload, answer with -BUSY: the reads of a session, and all its writes
- * that can still be recalled or arrive later. */
-void busy_refuse_all(struct session *session);
-/* The same for an unsent write, and the present writes after it. */
+/* In an overload, answer with -BUSY: the reads of a session, and its writes
+ * after the last one that a leader may execute, also those that arrive later.
+ */
+void busy_refuse_waiting(struct session *session);
+/* In an overload, answer an unsent write with -BUSY, and recall the present
+ * writes after it. */
 void busy_refuse_overdue(struct request *r);
 /* Whether this node's own recent long work explains why it has not yet applied
  * the leader's latest entries. */

@@ -1,34 +1,17 @@
-/* Makes writes wait for their turn; see intake.h. */
+/* Implements the turns of requests and the rule for overload; see intake.h. */
 #include "node/session/intake.h"
 
 #include "node/session/core.h"
 
-static struct intake_queue *queue_for(struct core *s, uint64_t work)
-{
-    return &s->intake.queues[work > 0];
-}
-
-static struct session *session_at(struct list_link *link)
-{
-    return LIST_ITEM(link, struct session, intake.link);
-}
-
-/* Whether the begun writes take less than n_windows. */
-static bool has_time(const struct core *s, const struct intake_queue *q,
-                     uint64_t n_windows)
-{
-    const struct forward_load *l = &s->forward.loads[q - s->intake.queues];
-
-    return l->n < n_windows * machine_window(s->machine) &&
-           l->work < n_windows * INTAKE_WORK_MAX;
-}
-
+/* Whether the begun writes of a queue leave space within n_windows times the
+ * usual limit. */
 static bool has_space(const struct core *s, const struct intake_queue *q,
                       uint64_t n_windows)
 {
     const struct forward_load *l = &s->forward.loads[q - s->intake.queues];
 
-    return has_time(s, q, n_windows) &&
+    return l->n < n_windows * machine_window(s->machine) &&
+           l->work < n_windows * INTAKE_WORK_MAX &&
            (l->work == 0 || l->n < INTAKE_PREDICTED_MAX);
 }
 
@@ -42,7 +25,18 @@ bool intake_is_open(const struct core *s)
     return is_open(s, &s->intake.queues[0]) && is_open(s, &s->intake.queues[1]);
 }
 
-/* ---- waiting ---- */
+/* ---- turns ---- */
+
+static struct session *session_at(struct list_link *link)
+{
+    return LIST_ITEM(link, struct session, intake.link);
+}
+
+static bool has_queued_writes(const struct core *s)
+{
+    return !list_is_empty(&s->intake.queues[0].sessions) ||
+           !list_is_empty(&s->intake.queues[1].sessions);
+}
 
 void intake_leave(struct session *session)
 {
@@ -50,44 +44,7 @@ void intake_leave(struct session *session)
 
     if (q != NULL) {
         list_remove(&q->sessions, &session->intake.link);
-        q->n_sessions--;
         session->intake.queue = NULL;
-    }
-}
-
-static bool is_under_pressure(const struct core *s,
-                              const struct intake_queue *q)
-{
-    return q->n_sessions > INTAKE_FEW || core_now_ms(s) < q->newest_until_ms;
-}
-
-static void drop_if_given_up(struct session *session)
-{
-    struct intake_queue *q = session->intake.queue;
-
-    if (session->intake.has_given_up) {
-        q->newest_until_ms = core_now_ms(session->core) + INTAKE_PRESSURE_MS;
-        intake_leave(session);
-        busy_refuse_all(session);
-    }
-}
-
-/* A queue under pressure has no session that has given up. */
-static void join(struct session *session, struct intake_queue *q)
-{
-    struct core *s = session->core;
-    struct list_link *at = &session->intake.link, *next;
-
-    intake_leave(session);
-    list_append(&q->sessions, at);
-    session->intake.queue = q;
-    session->intake.had_turn = s->intake.turn == session;
-    if (++q->n_sessions == INTAKE_FEW + 1) {
-        at = q->sessions.first;
-    }
-    for (; at != NULL && is_under_pressure(s, q); at = next) {
-        next = at->next;
-        drop_if_given_up(session_at(at));
     }
 }
 
@@ -95,9 +52,9 @@ bool intake_delays(struct request *r)
 {
     struct session *session = r->session;
     struct core *s = r->core;
-    struct intake_queue *q = queue_for(s, r->work);
+    struct intake_queue *q = &s->intake.queues[r->work > 0];
 
-    if (is_open(s, q) || session->intake.is_exempt) {
+    if (is_open(s, q)) {
         return false;
     }
     /* A turn may exceed the window, so that a short pipeline stays together. */
@@ -108,19 +65,30 @@ bool intake_delays(struct request *r)
     }
     request_time_if_first(r);
     if (session->intake.queue != q) {
-        join(session, q);
+        intake_leave(session);
+        list_append(&q->sessions, &session->intake.link);
+        session->intake.queue = q;
+        session->intake.had_turn = s->intake.turn == session;
     }
     return true;
 }
 
-/* The rest of a pipeline is never the newest, or it would get all turns. */
+/* Count a turn, and return whether it goes to the newest request. */
+static bool is_turn_of_newest(const struct core *s, uint64_t *n_turns)
+{
+    return ++*n_turns % INTAKE_OLDEST_TURN != 0 && s->intake.is_overloaded &&
+           intake_loses_clients(s);
+}
+
+/* Choose the session that writes next. A session with a long pipeline returns
+ * to the end of the queue after each turn. It does not count as the newest
+ * there, or it would get all turns. */
 static struct session *next_in(const struct core *s, struct intake_queue *q)
 {
     enum { SKIPPED_MAX = 16 };
     struct list_link *at = q->sessions.last;
 
-    if (++q->n_turns % INTAKE_OLDEST_TURN != 0 &&
-        core_now_ms(s) < q->newest_until_ms) {
+    if (is_turn_of_newest(s, &q->n_turns)) {
         for (unsigned i = 0; at != NULL && i < SKIPPED_MAX; i++) {
             if (!session_at(at)->intake.had_turn) {
                 return session_at(at);
@@ -142,28 +110,36 @@ void intake_pass_turns(struct core *s, void (*advance)(struct session *))
             struct session *session = next_in(s, q);
 
             intake_leave(session);
-            /* If it has really gone, the reply resets its connection. */
-            session->intake.has_given_up = false;
             s->intake.turn = session;
             s->intake.n_turn_writes = INTAKE_TURN_WRITES;
             advance(session);
             s->intake.turn = NULL;
         }
         if (!list_is_empty(&q->sessions)) {
-            core_arm_retry(s); /* a session that closes makes space silently */
+            /* No event reports the space that a closed session leaves. */
+            core_arm_retry(s);
         }
     }
 }
 
+void intake_pass_read_turn(struct core *s)
+{
+    struct list_link *newest = s->sessions.stalled.last;
+
+    if (newest != NULL && is_turn_of_newest(s, &s->intake.n_read_turns)) {
+        session_activate(LIST_ITEM(newest, struct session, stalled_link));
+    }
+    session_activate_stalled(s);
+}
+
 void intake_applied(struct core *s)
 {
-    if (!list_is_empty(&s->intake.queues[0].sessions) ||
-        !list_is_empty(&s->intake.queues[1].sessions)) {
+    if (has_queued_writes(s)) {
         s->intake.applied_ms = core_now_ms(s);
     }
 }
 
-bool intake_is_overloaded(const struct request *r)
+bool intake_holds_back(const struct request *r)
 {
     const struct core *s = r->core;
 
@@ -173,62 +149,60 @@ bool intake_is_overloaded(const struct request *r)
                s->intake.applied_ms + s->options.request_timeout_ms / 2;
 }
 
-/* ---- clients that give up ---- */
+/* ---- overload ---- */
 
-bool intake_loses_clients(const struct core *s)
+/* Whether requests wait for this node. A write waits for its turn, or for the
+ * leader to accept it. A read waits for long work on the store to end, or for
+ * the budget of the next loop iteration. */
+static bool has_waiting_work(const struct core *s)
 {
-    const struct intake *in = &s->intake;
+    uint64_t n_unsent = s->forward.end_id - s->forward.next_id;
 
-    return core_now_ms(s) < in->crowd_until_ms &&
-           in->crowd_until_ms - INTAKE_PRESSURE_MS >=
-               in->crowd_since_ms + INTAKE_PRESSURE_MS;
+    if (!core_can_serve(s)) {
+        return n_unsent + s->requests.n_retry > INTAKE_OUTAGE_REQUESTS;
+    }
+    return has_queued_writes(s) || n_unsent > 0 ||
+           !list_is_empty(&s->sessions.active) ||
+           (!list_is_empty(&s->sessions.stalled) &&
+            !machine_is_committed(s->machine));
 }
 
-/* Whether many may wait only because they came together. A pipeline can have
- * writes of both queues. */
-static bool is_burst(const struct core *s, const struct intake_queue *q)
+static void drop_if_given_up(struct session *session)
 {
-    return core_now_ms(s) >= q->newest_until_ms &&
-           has_time(s, &s->intake.queues[0], INTAKE_BURST_WINDOWS) &&
-           has_time(s, &s->intake.queues[1], INTAKE_BURST_WINDOWS);
+    struct core *s = session->core;
+
+    if (s->intake.is_overloaded && session->intake.has_given_up) {
+        session->intake.has_given_up = false; /* it is dropped only once */
+        s->intake.losing_until_ms = core_now_ms(s) + INTAKE_OVERLOAD_MS;
+        intake_leave(session);
+        busy_refuse_waiting(session);
+    }
 }
 
-/* A gateway itself keeps such a client until its writes are answered. */
-bool intake_exempt(struct session *session)
+void intake_check_load(struct core *s)
 {
-    const struct core *s = session->core;
-    struct intake_session *in = &session->intake;
-    uint64_t ended_ms =
-        session->input_ended ? session->ended_ms : core_now_ms(s);
+    struct intake *in = &s->intake;
 
-    in->is_exempt =
-        in->queue != NULL && session->relay == NULL &&
-        ended_ms < session->used_ms + LINK_PATIENCE_MS && !in->has_given_up &&
-        (!is_under_pressure(s, in->queue) || is_burst(s, in->queue));
-    return in->is_exempt;
+    if (!has_waiting_work(s)) {
+        in->overload_ms = 0;
+        in->is_overloaded = false;
+    } else if (in->overload_ms == 0) {
+        in->overload_ms = core_now_ms(s) + INTAKE_OVERLOAD_MS;
+    } else if (!in->is_overloaded && core_now_ms(s) >= in->overload_ms) {
+        in->is_overloaded = true;
+        LIST_FOR_EACH (struct session, at, &s->sessions.all, link) {
+            drop_if_given_up(at);
+        }
+    }
 }
 
 void intake_give_up(struct session *session)
 {
-    struct core *s = session->core;
-    uint64_t now_ms = core_now_ms(s);
-
-    if (s->intake.second != now_ms / 1000) {
-        s->intake.second = now_ms / 1000;
-        s->intake.n_gave_up = 0;
-    }
-    if (++s->intake.n_gave_up >= INTAKE_CROWD) {
-        if (now_ms >= s->intake.crowd_until_ms) {
-            s->intake.crowd_since_ms = now_ms;
-        }
-        s->intake.crowd_until_ms = now_ms + INTAKE_PRESSURE_MS;
-    }
     session->intake.has_given_up = true;
-    if (session->intake.queue != NULL &&
-        is_under_pressure(s, session->intake.queue)) {
-        drop_if_given_up(session);
-    }
-    if (intake_loses_clients(s)) {
-        busy_refuse_all(session);
-    }
+    drop_if_given_up(session);
+}
+
+bool intake_loses_clients(const struct core *s)
+{
+    return core_now_ms(s) < s->intake.losing_until_ms;
 }

@@ -1,23 +1,23 @@
-/* Lets a node begin no more writes than it can apply soon. A write that is in
- * the log cannot be dropped. So the others wait in their sessions, where they
- * can still be refused, and the sessions take turns.
+/* Decides when a write begins, and when the node drops waiting requests.
  *
- * Writes with a predicted work (scan_work.h) have their own queue, so they do
- * not hold up the others. A queue advances while its begun writes are fewer
- * than machine_window, and have less than INTAKE_WORK_MAX.
+ * Turns. A write that the leader has accepted always runs. So a node begins
+ * only the writes that it can apply soon: fewer than machine_window, with less
+ * predicted work (scan_work.h) than INTAKE_WORK_MAX. Further writes wait in
+ * their sessions, which take turns. Writes with a predicted work have their own
+ * queue, so that they do not hold up the others.
  *
- * A client "gives up" if it closes its side after waiting in vain. It may be a
- * pipe that still reads, so its requests are refused only under pressure: while
- * its write waits among more than a few, or once many clients have kept giving
- * up for INTAKE_PRESSURE_MS. One stall or failover is no pressure.
+ * Overload. A node is overloaded once reads or writes have been waiting for it
+ * for INTAKE_OVERLOAD_MS without a break, and until none waits. The wait for a
+ * commit does not count, because the node takes on more work during it. Nor
+ * does the wait for a leader, up to INTAKE_OUTAGE_REQUESTS.
  *
- * A client that sends its writes and disconnects at once does not wait for
- * turns: without pressure, they all begin before its session ends. They also do
- * in a burst of such clients, until INTAKE_BURST_WINDOWS have begun.
+ * Dropping. A client "gives up" if it ends its input after waiting in vain. It
+ * may still read, or rely on its writes, so its requests keep their place. Only
+ * an overloaded node refuses those that have not begun.
  *
- * While clients give up, the one that has waited longest is the next to do so.
- * Most turns then go to the newest, whose reply still comes in time. All that
- * have given up are refused by then, so no retry passes its first try.
+ * Order. While clients give up in an overload, the oldest request is the next
+ * to be abandoned. Most turns then go to the newest, whose reply comes in time.
+ * A retry cannot overtake its first try, which was already refused.
  *
  * Thread: the loop. */
 #ifndef NODE_SESSION_INTAKE_H
@@ -35,17 +35,17 @@ enum {
     /* A prediction may be too low, so only this many such writes begin. */
     INTAKE_PREDICTED_MAX = 1024,
     INTAKE_TURN_WRITES = 4,
-    INTAKE_OLDEST_TURN = 8, /* one of this many, while clients give up */
-    INTAKE_FEW = 16,        /* sessions in a queue */
-    INTAKE_CROWD = 64,      /* "many" clients in a second */
-    INTAKE_PRESSURE_MS = 2000,
-    INTAKE_BURST_WINDOWS = 8 /* about a second */
+    /* While the newest go first, the oldest gets one of this many turns. */
+    INTAKE_OLDEST_TURN = 8,
+    INTAKE_OVERLOAD_MS = 1000,
+    /* A node catches up with this many at once when a leader returns. Without a
+     * limit, the retries of its clients would take all its connections. */
+    INTAKE_OUTAGE_REQUESTS = 1024
 };
 
 struct intake_queue {
     struct list sessions;
-    uint64_t n_sessions, n_turns;
-    uint64_t newest_until_ms;
+    uint64_t n_turns;
 };
 
 /* Zeroed at first. */
@@ -53,17 +53,19 @@ struct intake {
     struct intake_queue queues[2]; /* as forward.loads */
     struct session *turn;          /* may begin n_turn_writes more; or NULL */
     unsigned n_turn_writes;
-    uint64_t second, n_gave_up; /* clients in that second */
-    uint64_t crowd_since_ms, crowd_until_ms;
-    uint64_t applied_ms; /* while sessions wait: the last applied entry */
+    uint64_t n_read_turns;
+    /* When the waiting work becomes an overload; 0: no work waits. */
+    uint64_t overload_ms;
+    bool is_overloaded;
+    uint64_t losing_until_ms; /* see intake_loses_clients */
+    uint64_t applied_ms;      /* while sessions wait: the last applied entry */
 };
 
 struct intake_session {
     struct intake_queue *queue; /* NULL: it does not wait */
     struct list_link link;
-    bool had_turn; /* it waits for the rest of a pipeline */
+    bool had_turn; /* it waits with the rest of a pipeline */
     bool has_given_up;
-    bool is_exempt; /* see intake_exempt */
 };
 
 /* Whether any write may begin without intake_delays. */
@@ -71,18 +73,23 @@ bool intake_is_open(const struct core *s);
 /* Whether the write r, whose `work` is set, must wait. If so, its time limit
  * runs, and its session gets a turn later. */
 bool intake_delays(struct request *r);
-/* Call `advance` for each session whose turn has come. */
+/* Call `advance` for each session whose turn to write has come. */
 void intake_pass_turns(struct core *s, void (*advance)(struct session *));
-void intake_applied(struct core *s);
-/* Whether r waits here although the cluster applies entries. */
-bool intake_is_overloaded(const struct request *r);
-/* The client has given up. This may answer its requests. */
-void intake_give_up(struct session *session);
-/* Whether many clients keep giving up. */
-bool intake_loses_clients(const struct core *s);
-/* The session is being closed. Returns whether its waiting writes may begin. */
-bool intake_exempt(struct session *session);
+/* A long read has ended. Activate the stalled sessions, beginning with the one
+ * whose turn has come. */
+void intake_pass_read_turn(struct core *s);
 /* End the wait of a session, if any. */
 void intake_leave(struct session *session);
+/* Report that an entry was applied. */
+void intake_applied(struct core *s);
+/* Whether r waits for its turn although the cluster applies entries. */
+bool intake_holds_back(const struct request *r);
+/* Begin or end the overload. Call this when all requests have run that can run
+ * now. It may answer requests, and so activate sessions. */
+void intake_check_load(struct core *s);
+/* The client has given up. This may answer its requests. */
+void intake_give_up(struct session *session);
+/* Whether a client has given up in an overload within INTAKE_OVERLOAD_MS. */
+bool intake_loses_clients(const struct core *s);
 
 #endif

@@ -153,11 +153,6 @@ bool reply_turn_delays_write(struct request *r, uint64_t cost)
     if (cut_if_gone(r)) {
         return true;
     }
-    /* A closing session cannot wait for n_max to grow, and keeps no reply. */
-    if (kind != NULL && r->session->intake.is_exempt && kind->n_max > 0 &&
-        !kind->is_large) {
-        kind = r->turn.kind = NULL;
-    }
     if (kind == NULL || (kind->n < n_max(kind) &&
                          (!kind->is_large || reply_space_fits(r->core, 0)))) {
         return false;

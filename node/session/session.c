@@ -151,7 +151,6 @@ void session_set_ending(struct session *session)
 void session_end_input(struct session *session)
 {
     session->ending = session->input_ended = true;
-    session->ended_ms = core_now_ms(session->core);
 }
 
 enum link_input session_input(const struct session *session)

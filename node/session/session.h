@@ -87,7 +87,6 @@ struct session {
     uint32_t n_oom_exempt_writes;
     uint64_t id; /* unique in this process */
     uint64_t opened_ms, used_ms;
-    uint64_t ended_ms;                   /* valid with input_ended */
     const struct command *last_command;  /* or NULL */
     struct bytes labels[SESSION_LABELS]; /* allocated with malloc */
     char address[SESSION_ADDRESS_MAX];   /* of the client; "": unknown */

@@ -59,7 +59,7 @@ static void expire(struct request *r)
     if (r->session != NULL && !core_can_serve(s)) {
         session_advise_reconnect(r->session);
     }
-    if (intake_is_overloaded(r)) {
+    if (intake_holds_back(r)) {
         intake_leave(r->session);
         busy_refuse_overdue(r);
         return;
@@ -86,7 +86,7 @@ static void expire(struct request *r)
 /* Whether an overdue request was postponed, or refused for a slow script. */
 static bool is_excused(struct request *r)
 {
-    return (!intake_is_overloaded(r) && busy_handle_overdue(r)) ||
+    return (!intake_holds_back(r) && busy_handle_overdue(r)) ||
            waits_for_disk(r);
 }
 

@@ -1,16 +1,22 @@
 #!/usr/bin/env python3
-"""Slow writes wait for their turn, and only clients that have given up lose their requests.
+"""Slow requests take turns. Only an overloaded node drops those of clients that have given up.
 
 Arguments: concordctl, concordkv."""
 import concurrent.futures
+import contextlib
+import os
 import socket
+import struct
+import subprocess
 import time
 import unittest
+from pathlib import Path
 
 from testbed import Cluster, Connection, Gateway, Refusal, take_programs, until
 
 CTL, PROGRAM = take_programs()
-N_JOBS, N_REMOVED, N_CLIENTS, N_WAVES = 40000, 1000, 70, 12
+N_JOBS, N_REMOVED, N_CLIENTS = 40000, 1000, 70
+COUNT = ('EVAL', "return redis.call('INCR', KEYS[1])", 1, 'n')
 PATIENCE_S = 0.3
 
 
@@ -62,28 +68,64 @@ class Overload(unittest.TestCase):
         self.assertEqual(sorted(c.receive() for c in clients), [*range(1, N_CLIENTS + 1)])
         self.assertEqual({c.receive() for c in clients}, {'PONG'})
 
-    def test_lasting_crowd_is_refused_but_pipes_are_not(self):
+    def test_senders_that_close_at_once_lose_no_writes(self):
+        """The first reply resets each connection, while most scripts wait for their turn."""
+        slow = ('EVAL', 'for i = 1, 100000 do end ' + COUNT[1], *COUNT[2:])
+        first = self.send(self.leader, *[slow] * 500)  # the node measures its speed
+        self.assertEqual([first.receive() for _ in range(500)][-1], 500)
+        self.leader.freeze()
+        for _ in range(40):
+            with Connection(self.leader.port) as c:
+                c.socket.setsockopt(socket.SOL_TCP, socket.TCP_CORK, 1)  # no pause before the end
+                c.send(*[slow] * 100)
+        self.leader.resume()
+        until(lambda: self.leader.call('GET', 'n') == '4500')
+
+    def test_reset_is_an_end_of_input(self):
         node = self.without_leader()
-        pipes = [self.enterContext(Connection(node.port)) for _ in range(20)]
-        crowd = [self.send(node, ('INCR', 'n')) for _ in range(N_WAVES * N_CLIENTS)]
-        for wave in range(N_WAVES):
-            time.sleep(PATIENCE_S)
-            for c in crowd[wave::N_WAVES]:
-                c.socket.shutdown(socket.SHUT_WR)
-        self.assertIn('overloaded', str(crowd[-1].receive()))
-        # The node sees these requests long before their ends.
-        node.freeze()
-        for c in pipes:
-            c.socket.setsockopt(socket.SOL_TCP, socket.TCP_CORK, 1)  # one packet has both
-            c.send(('INCR', 'pipes'))
-            c.socket.shutdown(socket.SHUT_WR)
-        time.sleep(PATIENCE_S)
-        node.resume()
+        with Connection(node.port) as c:
+            c.socket.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack('ii', 1, 0))
+            c.send(('PING',), ('INCR', 'n'))
+            self.assertEqual(c.receive(), 'PONG')
         self.cluster.start()
-        self.assertEqual(sorted(c.receive() for c in pipes), [*range(1, 21)])
-        n_run = sum(not isinstance(c.receive(), Refusal) for c in crowd[:-1])
-        self.assertGreaterEqual(n_run, N_CLIENTS)
-        self.assertEqual(node.call('GET', 'n'), str(n_run))
+        until(lambda: node.call('GET', 'n') == '1')
+        until(lambda: node.info()['connected_clients'] == '1')
+
+    def test_abandoned_slow_reads_are_dropped_but_pipes_are_not(self):
+        for first in range(0, 10 * N_JOBS, N_JOBS):
+            self.leader.call('RPUSH', 'queue', *range(first, first + N_JOBS))
+        search = ('LPOS', 'queue', 'absent')
+        for node in self.leader, Gateway(self.cluster):
+            # Each client sends far more than can run before the end of this test.
+            clients = [self.send(node, *[search] * 1000) for _ in range(N_CLIENTS)]
+            pipe = self.enterContext(Connection(self.leader.port))
+            pipe.socket.setsockopt(socket.SOL_TCP, socket.TCP_CORK, 1)  # one packet has both
+            pipe.send(search, search)
+            pipe.socket.shutdown(socket.SHUT_WR)
+            time.sleep(2 * PATIENCE_S)
+            for c in clients:
+                c.socket.shutdown(socket.SHUT_WR)
+            self.assertEqual([pipe.receive(), pipe.receive()], [None, None])
+            replies = (clients[-1].receive() for _ in range(1000))
+            self.assertIn('overloaded', str(next(r for r in replies if isinstance(r, Refusal))))
+
+
+class SlowDisks(unittest.TestCase):
+    def test_clients_that_leave_before_their_commit_lose_no_writes(self):
+        c = self.enterContext(Cluster(CTL, PROGRAM, 3, '--election-timeout-ms', 3000,
+                                      '--request-timeout-ms', '1m'))
+        subprocess.run(['cc', '-D_GNU_SOURCE', '-shared', '-fPIC', '-o', c.dir / 'disk.so',
+                        Path(__file__).parents[1] / 'lib/odd_disk.c'], check=True)
+        for node in c.nodes:
+            node.start(env=dict(os.environ, LD_PRELOAD=c.dir / 'disk.so', ODD_DISK=c.dir))
+        leader = c.start().leader()
+        (c.dir / 'slow').write_bytes(bytes(150))
+        for _ in range(40):
+            with contextlib.ExitStack() as pages:
+                for _ in range(15):
+                    pages.enter_context(Connection(leader.port)).send(COUNT)
+                time.sleep(0.1)
+        until(lambda: leader.call('GET', 'n') == '600')
 
 
 if __name__ == '__main__':

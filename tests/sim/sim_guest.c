@@ -192,7 +192,8 @@ static void linger(void *ctx, uint64_t resets, uint64_t unused)
 
     if (is_connected(g) && !g->has_left && enter(g)) {
         g->has_left = true;
-        if (resets) {
+        /* A node takes a reset for an end of input while writes are open. */
+        if (resets && (g->session == NULL || !session_has_writes(g->session))) {
             disconnect(g);
         } else if (g->session != NULL) {
             end_input(g);

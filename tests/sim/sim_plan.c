@@ -472,8 +472,10 @@ static void prove_leader_transfer(struct sim *sim, uint64_t limit_us)
     struct sim_op op = {.kind = SIM_OP_LEADER};
     const struct sim_node *leader;
 
+    /* The slow writes of workers that have left as pipes delay a transfer. */
     while (!sim->failed && sim->clock.now_us < limit_us &&
-           (!sim_takes_writes(sim) || has_stopping_node(sim))) {
+           (!sim_takes_writes(sim) || has_stopping_node(sim) ||
+            (sim->long_write_us > 0 && !list_is_empty(&sim->guests)))) {
         sim_advance(sim, 1000);
     }
     leader = sim_leader(sim);

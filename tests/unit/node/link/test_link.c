@@ -71,12 +71,12 @@ static void test_link_write_with_a_lost_refusal_is_repeated(void **state)
 
 /* ---- the end of a client's input in an overload ---- */
 
-/* A write waits for its turn among many, and its client closes after `ms`.
- * Returns whether the write runs. */
+/* A write waits for its turn on an overloaded node. Its client closes
+ * after `ms`. Returns whether the write runs. */
 static bool runs_after_closing(void **state, unsigned ms)
 {
-    struct node *n = open_link(open_leader(state));
-    struct client others[INTAKE_FEW] = {0};
+    struct node *n = open_link(open_node(
+        state, 1, OPTIONS(with.request_timeout_ms = 5 * INTAKE_OVERLOAD_MS)));
     unsigned n_entries;
 
     machine_count_work(n->replica.machine, MACHINE_WINDOW_US, 1);
@@ -85,18 +85,12 @@ static bool runs_after_closing(void **state, unsigned ms)
         submit(n->b, "SET b 1");
     }
     n_entries = n->replica.n_entries;
-    for (unsigned i = 0; i < INTAKE_FEW; i++) {
-        connect_client(n, &others[i]);
-        submit(&others[i], "SET c 1");
-    }
+    submit(n->b, "SET b 2");
+    pass(n, INTAKE_OVERLOAD_MS);
     put_write(n, 0, "SET k 1");
     pass(n, ms);
     put_kind(n, LINK_EOF, LINK_INPUT_COMPLETE, "");
-    for (unsigned i = 0; i < INTAKE_FEW; i++) {
-        expect(&others[i], OK);
-        hang_up(&others[i]);
-    }
-    return n->replica.n_entries > n_entries + INTAKE_FEW;
+    return n->replica.n_entries > n_entries + 1;
 }
 
 static void test_link_pipe_in_an_overload_succeeds(void **state)

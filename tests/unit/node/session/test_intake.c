@@ -5,7 +5,7 @@
     "-BUSY the node is overloaded, so this request was not executed; retry "   \
     "later\r\n"
 
-enum { WINDOW = MACHINE_WINDOW_MIN, N_OTHERS = INTAKE_CROWD };
+enum { WINDOW = MACHINE_WINDOW_MIN, N_OTHERS = 100, PATIENT_MS = 5000 };
 
 static struct client others[N_OTHERS];
 
@@ -43,10 +43,16 @@ static bool has_reply(const struct client *c)
     return buffer_size(session_output(c->session)) > 0;
 }
 
+/* A node whose requests outlast the beginning of an overload. Node 1 leads. */
+static struct node *open_patient(void **state, uint64_t id)
+{
+    return open_node(state, id, OPTIONS(with.request_timeout_ms = PATIENT_MS));
+}
+
 /* A leader that applies slowly, and whose window client `a` has filled. */
 static struct node *open_full(void **state)
 {
-    struct node *n = open_leader(state);
+    struct node *n = open_patient(state, 1);
 
     machine_count_work(n->replica.machine, MACHINE_WINDOW_US, 1);
     machine_count_work(n->replica.machine, MACHINE_WINDOW_US, 1);
@@ -185,7 +191,6 @@ static void test_intake_quick_searches_of_huge_key_are_fewer(void **state)
     run(n->a, "LREM queue 1 x", ":1\r\n");
     repeat(n->a, 2000, "LREM queue 1 y");
     assert_in_range(n_begun(n), 740, 750);
-    pass(n, LINK_PATIENCE_MS); /* the fake log has no space for the rest */
 }
 
 static void test_intake_watched_transaction_waits(void **state)
@@ -206,7 +211,7 @@ static void test_intake_overdue_write_is_rejected(void **state)
 
     repeat(n->a, WINDOW, "SET a 2");
     pipeline(n->b, "SET b 1", "SET b 2");
-    pass(n, TIMEOUT_MS - 1);
+    pass(n, PATIENT_MS - 1);
     apply(n, 1);
     pass(n, 1);
     expect(n->b, OVERLOADED OVERLOADED);
@@ -220,7 +225,7 @@ static void test_intake_outage_is_reported_as_such(void **state)
     struct node *n = open_full(state);
 
     submit(n->b, "SET b 1");
-    pass(n, TIMEOUT_MS);
+    pass(n, PATIENT_MS);
     expect_prefix(n->b, "-CLUSTERDOWN");
 }
 
@@ -229,103 +234,121 @@ static void test_intake_closed_session_frees_its_place(void **state)
     struct node *n = open_full(state);
 
     submit(n->b, "SET b 1");
-    pass(n, LINK_PATIENCE_MS);
     hang_up(n->b);
     settle(n);
     assert_int_equal(n->replica.n_applied, WINDOW);
 }
 
-/* The connection ends with a reset, or later, when a reply cannot be sent. */
-static void test_intake_writes_before_prompt_close_succeed(void **state)
+/* ---- overload ---- */
+
+static void
+test_intake_clients_that_gave_up_before_overload_succeed(void **state)
 {
     struct node *n = open_full(state);
 
-    repeat(n->b, 100, "INCR b");
-    repeat(other(n, 0, "INCR b"), 99, "INCR b");
-    session_end(others[0].session);
-    assert_int_equal(n_begun(n), WINDOW);
-    hang_up(n->b);
-    pass(n, LINK_PATIENCE_MS);
-    hang_up(&others[0]);
-    settle(n);
-    assert_int_equal(n->replica.n_applied, WINDOW + 200);
-}
-
-/* With a large key in the store, few calls of a script begin at first. */
-static void test_intake_scripts_before_prompt_close_succeed(void **state)
-{
-    struct node *n = open_full(state);
-    unsigned n_before;
-
-    submit(n->a, "SETRANGE large 2000000 x");
-    settle(n);
-    repeat(n->a, 2, "EVAL return 0");
-    pass(n, TIMEOUT_MS); /* small replies; the fake log cannot apply scripts */
-    n_before = n_begun(n);
-    repeat(n->b, 200, "SET c 1");
-    repeat(n->b, 100, "EVAL return 0");
-    assert_in_range(n_begun(n) - n_before, 1, 199);
-    hang_up(n->b);
-    assert_int_equal(n_begun(n) - n_before, 300);
-}
-
-static void test_intake_burst_of_closing_clients_is_bounded(void **state)
-{
-    enum { BURST = INTAKE_BURST_WINDOWS * WINDOW };
-    struct node *n = open_full(state);
-
-    for (unsigned i = 0; i <= INTAKE_FEW; i++) {
-        (void)other(n, i, "SET c 1");
-    }
-    for (unsigned i = 0; i < 2 * BURST; i++) {
-        hang_up(other(n, INTAKE_FEW + 1, "INCR c"));
-    }
-    assert_int_equal(n_begun(n), BURST);
-}
-
-static void test_intake_prompt_close_under_pressure_is_ignored(void **state)
-{
-    struct node *n = open_full(state);
-
-    for (unsigned i = 0; i <= INTAKE_FEW; i++) {
-        (void)other(n, i, "SET c 1");
-    }
-    session_give_up(others[1].session);
-    hang_up(&others[0]);
-    hang_up(&others[1]);
-    assert_int_equal(n_begun(n), WINDOW);
-}
-
-static void test_intake_few_clients_that_gave_up_succeed(void **state)
-{
-    struct node *n = open_full(state);
-
-    for (unsigned i = 0; i < INTAKE_FEW; i++) {
+    for (unsigned i = 0; i < N_OTHERS; i++) {
         session_give_up(other(n, i, "SET c 1")->session);
     }
+    pass(n, INTAKE_OVERLOAD_MS - 1);
     settle(n);
-    for (unsigned i = 0; i < INTAKE_FEW; i++) {
+    for (unsigned i = 0; i < N_OTHERS; i++) {
         expect(&others[i], OK);
     }
 }
 
-static void test_intake_retry_does_not_overtake(void **state)
+/* Each client waits for seconds, but only for its commit. */
+static void test_intake_slow_commits_are_no_overload(void **state)
+{
+    struct node *n = open_patient(state, 1);
+
+    for (unsigned i = 0; i < N_OTHERS; i++) {
+        (void)other(n, i, "SET c 1");
+        pass(n, 3 * INTAKE_OVERLOAD_MS / N_OTHERS);
+        session_give_up(others[i].session);
+    }
+    assert_false(service_loses_clients(n->service));
+    settle(n);
+    for (unsigned i = 0; i < N_OTHERS; i++) {
+        expect(&others[i], OK);
+    }
+}
+
+static void test_intake_wait_for_leader_is_no_overload(void **state)
+{
+    struct node *n = open_patient(state, 2);
+
+    changed(n, 5, 0);
+    session_give_up(other(n, 0, "SET c 1")->session);
+    pass(n, INTAKE_OVERLOAD_MS);
+    pass(n, INTAKE_OVERLOAD_MS);
+    changed(n, 6, 1);
+    assert_false(has_reply(&others[0]));
+    (void)last_frame(n, 1, WIRE_FORWARD);
+}
+
+static void test_intake_many_writes_without_leader_are_overload(void **state)
+{
+    struct node *n = open_patient(state, 2);
+
+    changed(n, 5, 0);
+    repeat(n->a, INTAKE_OUTAGE_REQUESTS, "SET a 1");
+    session_give_up(other(n, 0, "SET c 1")->session);
+    pass(n, INTAKE_OVERLOAD_MS);
+    submit(n->b, "SET b 1");
+    expect(&others[0], OVERLOADED);
+}
+
+static void test_intake_overload_drops_only_clients_that_gave_up(void **state)
 {
     struct node *n = open_full(state);
-    struct client *retry;
 
     session_give_up(other(n, 0, "SET c 1")->session);
+    session_end(other(n, 1, "INCR pipe")->session);
     pipeline(n->b, "INCR b", "GET b", "INCR b");
-    session_give_up(n->b->session);
-    for (unsigned i = 2; i < INTAKE_FEW; i++) {
-        (void)other(n, i, "SET c 1");
-    }
-    assert_false(has_reply(n->b));
-    retry = other(n, 1, "INCR b");
+    pass(n, INTAKE_OVERLOAD_MS);
     expect(&others[0], OVERLOADED);
+    session_give_up(n->b->session);
     expect(n->b, OVERLOADED OVERLOADED OVERLOADED);
+    (void)other(n, 2, "INCR b"); /* a retry */
     settle(n);
-    expect(retry, ":1\r\n");
+    expect(&others[1], ":1\r\n");
+    expect(&others[2], ":1\r\n");
+}
+
+/* The leader accepts the first write, and refuses the next two for now. */
+static void test_intake_overload_keeps_accepted_writes(void **state)
+{
+    struct node *n = open_patient(state, 2);
+
+    pipeline(n->a, "SET a 1", "SET a 2");
+    pipeline(n->b, "SET b 1", "SET b 2");
+    answer(n, frame_id(n, 1), 5, ERR_BUSY, "");
+    answer(n, frame_id(n, 2), 5, ERR_BUSY, "");
+    session_give_up(n->a->session);
+    session_give_up(n->b->session);
+    n->now_ms += INTAKE_OVERLOAD_MS - 1;
+    service_refuse_clients(n->service, "it sends nothing");
+    pass(n, 1);
+    assert_true(service_loses_clients(n->service));
+    assert_int_equal(n->replica.n_frames, 4); /* nothing is recalled */
+    expect(n->b, "");                         /* its second write may run */
+    apply_forwarded(n, 0, 5);
+    expect(n->a, OK OVERLOADED);
+}
+
+static void test_intake_overload_ends_when_nothing_waits(void **state)
+{
+    struct node *n = open_full(state);
+
+    session_give_up(other(n, 0, "SET c 1")->session);
+    pass(n, INTAKE_OVERLOAD_MS);
+    expect(&others[0], OVERLOADED);
+    session_give_up(other(n, 1, "SET c 1")->session);
+    assert_true(service_loses_clients(n->service));
+    settle(n);
+    expect(&others[1], OK);
+    pass(n, INTAKE_OVERLOAD_MS);
+    assert_false(service_loses_clients(n->service));
 }
 
 static void test_intake_newest_goes_first_while_clients_give_up(void **state)
@@ -337,6 +360,7 @@ static void test_intake_newest_goes_first_while_clients_give_up(void **state)
     for (unsigned i = 0; i < N; i++) {
         (void)other(n, i, "SET c 1");
     }
+    pass(n, INTAKE_OVERLOAD_MS);
     session_give_up(n->b->session);
     expect(n->b, OVERLOADED);
     apply(n, WINDOW + 1);
@@ -345,40 +369,6 @@ static void test_intake_newest_goes_first_while_clients_give_up(void **state)
     apply(n, INTAKE_OLDEST_TURN - 1);
     expect(&others[0], OK);
     assert_false(has_reply(&others[1]));
-}
-
-/* Returns how many of INTAKE_CROWD clients are refused when they give up. */
-static unsigned give_up_in_crowd(struct node *n, const char *line)
-{
-    unsigned n_refused = 0;
-
-    for (unsigned i = 0; i < INTAKE_CROWD; i++) {
-        session_give_up(other(n, i, line)->session);
-        if (has_reply(&others[i])) {
-            expect(&others[i], OVERLOADED);
-            n_refused++;
-        }
-        hang_up(&others[i]);
-    }
-    return n_refused;
-}
-
-static void test_intake_lasting_crowd_is_rejected(void **state)
-{
-    struct node *n = open_follower(state);
-
-    changed(n, 5, 0);
-    for (unsigned i = 0; i < 2; i++) {
-        assert_int_equal(give_up_in_crowd(n, "SET c 1"), 0);
-        pass(n, INTAKE_PRESSURE_MS / 2);
-        assert_false(service_loses_clients(n->service));
-    }
-    assert_int_equal(give_up_in_crowd(n, "SET c 1"), 1);
-    assert_int_equal(give_up_in_crowd(n, "GET c"), INTAKE_CROWD);
-    assert_true(service_loses_clients(n->service));
-    pass(n, INTAKE_PRESSURE_MS);
-    assert_false(service_loses_clients(n->service));
-    assert_int_equal(give_up_in_crowd(n, "SET c 1"), 0);
 }
 
 int main(void)
@@ -399,14 +389,14 @@ int main(void)
         CASE(test_intake_overdue_write_is_rejected),
         CASE(test_intake_outage_is_reported_as_such),
         CASE(test_intake_closed_session_frees_its_place),
-        CASE(test_intake_writes_before_prompt_close_succeed),
-        CASE(test_intake_scripts_before_prompt_close_succeed),
-        CASE(test_intake_burst_of_closing_clients_is_bounded),
-        CASE(test_intake_prompt_close_under_pressure_is_ignored),
-        CASE(test_intake_few_clients_that_gave_up_succeed),
-        CASE(test_intake_retry_does_not_overtake),
+        CASE(test_intake_clients_that_gave_up_before_overload_succeed),
+        CASE(test_intake_slow_commits_are_no_overload),
+        CASE(test_intake_wait_for_leader_is_no_overload),
+        CASE(test_intake_many_writes_without_leader_are_overload),
+        CASE(test_intake_overload_drops_only_clients_that_gave_up),
+        CASE(test_intake_overload_keeps_accepted_writes),
+        CASE(test_intake_overload_ends_when_nothing_waits),
         CASE(test_intake_newest_goes_first_while_clients_give_up),
-        CASE(test_intake_lasting_crowd_is_rejected),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

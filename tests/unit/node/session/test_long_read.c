@@ -132,6 +132,35 @@ static void test_long_read_series_before_a_write_pauses(void **state)
     expect(n->b, OK);
 }
 
+static void test_long_read_overload_drops_abandoned_reads(void **state)
+{
+    struct node *n = open_with_list(state);
+    struct client gone, oldest, newest;
+
+    connect_client(n, &gone);
+    connect_client(n, &oldest);
+    connect_client(n, &newest);
+    begin(n->a, SEARCH);
+    run(&oldest, SEARCH, "");
+    run(&gone, SEARCH, "");
+    session_give_up(gone.session);
+    pass(n, INTAKE_OVERLOAD_MS / 2);
+    run(&newest, SEARCH, "");
+    expect(&gone, "");
+    pass(n, INTAKE_OVERLOAD_MS / 2);
+    expect_prefix(&gone, "-BUSY the node is overloaded");
+    finish(n);
+    expect(n->a, FOUND);
+    finish(n);
+    expect(&newest, FOUND);
+    expect(&oldest, "");
+    finish(n);
+    expect(&oldest, FOUND);
+    hang_up(&gone);
+    hang_up(&oldest);
+    hang_up(&newest);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -139,6 +168,7 @@ int main(void)
         TEST(test_long_read_runs_as_a_task),
         TEST(test_long_read_before_a_write_postpones_its_entry),
         TEST(test_long_read_series_before_a_write_pauses),
+        TEST(test_long_read_overload_drops_abandoned_reads),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
