@@ -73,10 +73,10 @@ bool intake_delays(struct request *r)
     return true;
 }
 
-/* Count a turn, and return whether it goes to the newest request. */
-static bool is_turn_of_newest(const struct core *s, uint64_t *n_turns)
+/* Whether the turn with this number goes to the newest request. */
+static bool is_turn_of_newest(const struct core *s, uint64_t turn)
 {
-    return ++*n_turns % INTAKE_OLDEST_TURN != 0 && s->intake.is_overloaded &&
+    return s->intake.is_overloaded && turn % INTAKE_OLDEST_TURN != 0 &&
            intake_loses_clients(s);
 }
 
@@ -88,7 +88,7 @@ static struct session *next_in(const struct core *s, struct intake_queue *q)
     enum { SKIPPED_MAX = 16 };
     struct list_link *at = q->sessions.last;
 
-    if (is_turn_of_newest(s, &q->n_turns)) {
+    if (is_turn_of_newest(s, ++q->n_turns)) {
         for (unsigned i = 0; at != NULL && i < SKIPPED_MAX; i++) {
             if (!session_at(at)->intake.had_turn) {
                 return session_at(at);
@@ -122,14 +122,12 @@ void intake_pass_turns(struct core *s, void (*advance)(struct session *))
     }
 }
 
-void intake_pass_read_turn(struct core *s)
+/* A turn to read is a loop iteration. During long work, the sessions can only
+ * stall again, and must keep their order. */
+bool intake_reads_newest(const struct core *s)
 {
-    struct list_link *newest = s->sessions.stalled.last;
-
-    if (newest != NULL && is_turn_of_newest(s, &s->intake.n_read_turns)) {
-        session_activate(LIST_ITEM(newest, struct session, stalled_link));
-    }
-    session_activate_stalled(s);
+    return is_turn_of_newest(s, s->n_budgets) && s->replica != NULL &&
+           machine_is_committed(s->machine);
 }
 
 void intake_applied(struct core *s)

@@ -53,7 +53,6 @@ struct intake {
     struct intake_queue queues[2]; /* as forward.loads */
     struct session *turn;          /* may begin n_turn_writes more; or NULL */
     unsigned n_turn_writes;
-    uint64_t n_read_turns;
     /* When the waiting work becomes an overload; 0: no work waits. */
     uint64_t overload_ms;
     bool is_overloaded;
@@ -75,9 +74,8 @@ bool intake_is_open(const struct core *s);
 bool intake_delays(struct request *r);
 /* Call `advance` for each session whose turn to write has come. */
 void intake_pass_turns(struct core *s, void (*advance)(struct session *));
-/* A long read has ended. Activate the stalled sessions, beginning with the one
- * whose turn has come. */
-void intake_pass_read_turn(struct core *s);
+/* Whether the newest active session runs next, instead of the oldest. */
+bool intake_reads_newest(const struct core *s);
 /* End the wait of a session, if any. */
 void intake_leave(struct session *session);
 /* Report that an entry was applied. */

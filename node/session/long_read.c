@@ -84,7 +84,7 @@ static void done(void *ctx, int error)
     if (r != NULL) {
         session_set_stalled(r->session, false);
     }
-    intake_pass_read_turn(l->core);
+    session_activate_stalled(l->core);
     if (r != NULL && l->env.due) {
         request_await_newer_clock(r);
     } else if (r != NULL) {

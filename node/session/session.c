@@ -63,9 +63,12 @@ struct session *session_older(const struct session *session)
 
 struct session *session_pop_active(struct core *s)
 {
+    struct list *l = &s->sessions.active;
     struct session *session =
-        LIST_ITEM(list_pop(&s->sessions.active), struct session, active_link);
+        LIST_ITEM(intake_reads_newest(s) ? l->last : l->first, struct session,
+                  active_link);
     if (session != NULL) {
+        list_remove(l, &session->active_link);
         session->active = false;
     }
     return session;

@@ -126,7 +126,7 @@ static inline struct request *session_first(const struct session *session)
 struct session *session_newest(const struct core *s);
 struct session *session_older(const struct session *session);
 /* Remove and return the next session of the list `active` or `dirty`; NULL if
- * the list is empty. */
+ * the list is empty. An overload changes the order (intake_reads_newest). */
 struct session *session_pop_active(struct core *s);
 struct session *session_pop_dirty(struct core *s);
 /* Set whether reads of the session wait for output space. */
