@@ -1,18 +1,20 @@
-"""The setting `overload` of run.py: more slow writes than a store can do.
+"""The setting `overload` of run.py: more slow writes or reads than a store can do.
 
-A request moves a job within a queue of a million: RPUSH, and LREM from the head. The capacity of a
-store is the rate of eight clients. Requests then arrive at a multiple of that rate, whether or not
-earlier ones were answered. A client gives up after 1 s and closes its connection.
+A slow write moves a job within a queue of a million: RPUSH, and LREM from the head. A slow read
+searches a million keys with KEYS. The capacity of a store is the rate of eight clients. Requests
+then arrive at a multiple of that rate, whether or not earlier ones were answered. A client gives up
+after 1 s and closes its connection.
 
 After each load, requests arrive at half the capacity. Service is normal from the first request on
 after which none fails for 3 s."""
 import argparse
 import collections
 import contextlib
+import itertools
 import selectors
 import socket
 import time
-from typing import Iterator, NamedTuple
+from typing import Callable, Iterator, NamedTuple
 
 import common
 import overload_chart
@@ -20,8 +22,21 @@ from results import BEFORE, NOW, REDIS, Results, Row, arrow, table
 
 FACTORS = (1, 2, 10)
 WAYS = {'direct': 'ConcordKV, direct', 'gateway': 'ConcordKV, through a gateway', REDIS: REDIS}
-N_JOBS, N_CLIENTS = 1000000, 8
+N_CLIENTS, FILL_STEP = 8, 10000
 PATIENCE_S, CAPACITY_S, LOAD_S, NORMAL_S, RECOVERY_MAX_S = 1, 3, 8, 3, 20
+
+
+class Load(NamedTuple):
+    fill: Callable[[range], common.Words]  # the command that adds these items
+    request: str  # {} is unique
+    reply_end: bytes
+
+
+LOADS = {
+    'writes': Load(lambda items: ('RPUSH', 'queue', *(f'old-{i:020}' for i in items)),
+                   'RPUSH queue job-{0:020}\r\nLREM queue 1 job-{0:020}\r\n', b'\r\n:1\r\n'),
+    'reads': Load(lambda items: ('MSET', *(word for i in items for word in (f'user:{i:020}', 1))),
+                  'KEYS *:guest-{0}\r\n', b'*0\r\n')}
 
 
 class Request(NamedTuple):
@@ -32,8 +47,8 @@ class Request(NamedTuple):
 class Clients:
     """A pool of connections that grows as needed. It records when each request began."""
 
-    def __init__(self, server: common.Server) -> None:
-        self.address = server.host, int(server.port)
+    def __init__(self, server: common.Server, load: Load, patience_s: float = PATIENCE_S) -> None:
+        self.address, self.load, self.patience_s = (server.host, int(server.port)), load, patience_s
         self.selector = selectors.DefaultSelector()
         self.idle: list[socket.socket] = []
         self.busy: collections.OrderedDict[socket.socket, Request] = collections.OrderedDict()
@@ -61,18 +76,18 @@ class Clients:
 
     def handle(self, connection: socket.socket, events: int) -> None:
         if events & selectors.EVENT_WRITE:
-            job = f'job-{time.monotonic_ns():020}'
-            connection.sendall(f'RPUSH queue {job}\r\nLREM queue 1 {job}\r\n'.encode())
+            connection.sendall(self.load.request.format(time.monotonic_ns()).encode())
             self.selector.modify(connection, selectors.EVENT_READ)
             return
         if not (data := connection.recv(1024)) or b'-' in data:
             raise ConnectionError
         began, reply = self.busy[connection]
         reply += data
-        if reply.endswith(b'\r\n:1\r\n'):
+        if reply.endswith(self.load.reply_end):
             del self.busy[connection]
             self.idle.append(connection)
-            (self.served if time.monotonic() - began <= PATIENCE_S else self.failed).append(began)
+            is_in_time = time.monotonic() - began <= self.patience_s
+            (self.served if is_in_time else self.failed).append(began)
 
     def step(self) -> None:
         for key, events in self.selector.select(0.002):
@@ -81,7 +96,8 @@ class Clients:
                 self.handle(key.fileobj, events)
             except OSError:
                 self.drop(key.fileobj)
-        while self.busy and time.monotonic() > next(iter(self.busy.values())).began + PATIENCE_S:
+        overdue = time.monotonic() - self.patience_s
+        while self.busy and next(iter(self.busy.values())).began < overdue:
             self.drop(next(iter(self.busy)))
 
     def offer(self, rate: float, seconds: float) -> Iterator[float]:
@@ -100,18 +116,19 @@ class Clients:
         self.selector.close()
 
 
-def capacity(server: common.Server) -> float:
-    with contextlib.closing(Clients(server)) as clients:
-        end = time.monotonic() + CAPACITY_S
-        while time.monotonic() < end:
-            while len(clients.busy) < N_CLIENTS:
+def capacity(server: common.Server, load: Load) -> float:
+    """The rate until the last reply, because a few slow requests can fill the whole time."""
+    with contextlib.closing(Clients(server, load, RECOVERY_MAX_S)) as clients:
+        start = time.monotonic()
+        while (is_running := time.monotonic() < start + CAPACITY_S) or clients.busy:
+            while is_running and len(clients.busy) < N_CLIENTS:
                 clients.begin()
             clients.step()
-        return len(clients.served) / CAPACITY_S
+        return len(clients.served) / (time.monotonic() - start)
 
 
-def overload(server: common.Server, rate: float, factor: int) -> dict[str, float]:
-    with contextlib.closing(Clients(server)) as clients:
+def overload(server: common.Server, load: Load, rate: float, factor: int) -> dict[str, float]:
+    with contextlib.closing(Clients(server, load)) as clients:
         *_, ended = clients.offer(factor * rate, LOAD_S)
         n_served, back = len(clients.served), float('inf')
         for now in clients.offer(rate / 2, RECOVERY_MAX_S + NORMAL_S):
@@ -123,7 +140,7 @@ def overload(server: common.Server, rate: float, factor: int) -> dict[str, float
 
 
 @contextlib.contextmanager
-def start(args: argparse.Namespace, way: str, build: str) -> Iterator[common.Server]:
+def start(args: argparse.Namespace, way: str, build: str, load: Load) -> Iterator[common.Server]:
     with contextlib.ExitStack() as stack:
         server: common.Server
         if way == REDIS:
@@ -132,8 +149,8 @@ def start(args: argparse.Namespace, way: str, build: str) -> Iterator[common.Ser
             cluster = stack.enter_context(common.cluster(args.port, programs=args.builds[build]))
             server = (cluster.leader() if way == 'direct' else
                       stack.enter_context(common.Gateway(cluster, args.port + 10)))
-        for first in range(0, N_JOBS, 10000):
-            server.call(('RPUSH', 'queue', *(f'old-{first + i:020}' for i in range(10000))))
+        for first in range(0, args.keys, FILL_STEP):
+            server.call(load.fill(range(first, min(first + FILL_STEP, args.keys))))
         yield server
 
 
@@ -142,12 +159,13 @@ def prepare(args: argparse.Namespace) -> None:
 
 
 def measure(args: argparse.Namespace, results: Results) -> None:
-    for way in WAYS:
+    for (kind, load), way in itertools.product(LOADS.items(), WAYS):
         for build in [NOW] if way == REDIS else args.builds:
-            with start(args, way, build) as server:
-                rate = capacity(server)
+            with start(args, way, build, load) as server:
+                rate = capacity(server, load)
                 for factor in FACTORS:
-                    results.add(f'{way} {factor}', build, overload(server, rate, factor))
+                    results.add(f'{kind} {way} {factor}', build,
+                                overload(server, load, rate, factor))
 
 
 def back(seconds: float) -> str:
@@ -156,19 +174,22 @@ def back(seconds: float) -> str:
 
 def tables(r: Results) -> str:
     return table(('load', 'capacity, per s', 'in time, % of it', 'normal after, s'),
-                 [(f'{title}, {factor} ×', arrow(r.values(row, 'capacity')),
+                 [(f'{kind}: {title}, {factor} ×', arrow(r.values(row, 'capacity')),
                    arrow(r.values(row, 'percent')), ' → '.join(map(back, r.values(row, 'back'))))
-                  for way, title in WAYS.items() for factor in FACTORS
-                  if r.values(row := f'{way} {factor}', 'percent')])
+                  for kind in LOADS for way, title in WAYS.items() for factor in FACTORS
+                  if r.values(row := f'{kind} {way} {factor}', 'percent')])
 
 
 def chart(r: Results) -> str:
-    def bars(field: str) -> overload_chart.Bars:
-        return {title: {factor: r.values(f'{way} {factor}', field, NOW)[0] for factor in FACTORS}
-                for way, title in WAYS.items()}
-    return overload_chart.draw(bars('percent'), bars('back'), RECOVERY_MAX_S)
+    def store(kind: str, way: str) -> overload_chart.Store:
+        def bars(field: str) -> dict[int, float]:
+            return {n: r.values(f'{kind} {way} {n}', field, NOW)[0] for n in FACTORS}
+        return overload_chart.Store(WAYS[way], bars('capacity')[1], bars('percent'), bars('back'))
+    return overload_chart.draw({kind: [store(kind, way) for way in WAYS] for kind in LOADS},
+                               RECOVERY_MAX_S)
 
 
 def summary(r: Results) -> list[Row]:
-    return [(f'% of the capacity in time, at {FACTORS[-1]} times the load',
-             arrow(r.values(f'gateway {FACTORS[-1]}', 'percent', BEFORE, NOW)))]
+    return [(f'slow {kind}: % of the capacity in time, at {FACTORS[-1]} times the load',
+             arrow(r.values(f'{kind} gateway {FACTORS[-1]}', 'percent', BEFORE, NOW)))
+            for kind in LOADS]

@@ -6,7 +6,7 @@
   failover  the longest wait and the failed requests at each kind of fault
   sick      the rate while the leader is slow or loses packets, beside etcd and Sentinel
   zones     latency in three zones, beside Redis, Redis with replicas, and etcd; a lost zone
-  overload  the requests in time at up to ten times the capacity, and the recovery, beside Redis
+  overload  slow writes and reads at up to ten times the capacity, and the recovery, beside Redis
   fleet     the cost of idle gateways, and failovers with up to 1,000 of them
   storage   bytes on disks and links, slow volumes, deltas, work on the whole data, a returning
             follower beside those of etcd and Redis, and the embedded library; see --topics
@@ -76,7 +76,7 @@ CHARTS = {'loopback': 'gateway.svg', 'peers': 'peers.svg', 'sick': 'sick.svg', '
 CAPTIONS = {'loopback': 'The ratios to Redis in the following table',
             'peers': 'The ratios of the following tables',
             'sick': 'The rate of each store over time, for each fault',
-            'overload': 'The requests in time, and the time until normal service'}
+            'overload': 'The capacities, the requests in time, and the time until normal service'}
 OUT, PAGE = common.ROOT / 'build/speed', common.ROOT / 'docs/BENCHMARKS.md'
 README = common.ROOT / 'README.md'
 
@@ -90,7 +90,7 @@ def parse() -> argparse.Namespace:
         ('row-seconds', 300, 'peer-faults: begin no further round of a row after this time'),
         ('clients', 50, 'loopback: connections'),
         ('seconds', 15, 'sick: length of each fault'),
-        ('keys', 1000000, 'storage, peer-faults and choices: keys; other sizes are in proportion'),
+        ('keys', 1000000, 'storage, peer-faults, choices and overload: keys; other sizes follow'),
         ('steady', 60, 'storage: seconds of the steady load on a volume'),
         ('port', 17001, 'the first port, except in failover, sick and zones'))
     add = parser.add_argument
