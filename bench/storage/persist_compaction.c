@@ -15,6 +15,7 @@ enum {
 
 struct engine {
     unsigned n_keys;
+    char (*values)[BENCH_VALUE_SIZE + 1]; /* during the manual compaction */
 };
 
 static int get_all_keys(void *engine, char ***keys, int *count)
@@ -37,9 +38,8 @@ static int get_all_keys(void *engine, char ***keys, int *count)
 
 static int get_value(void *engine, const char *key, char **value)
 {
-    (void)engine;
-    (void)key;
-    *value = strdup(bench_value());
+    const struct engine *e = engine;
+    *value = strdup(e->values[strtoul(key + strlen("key-"), NULL, 10)]);
     return *value == NULL ? -1 : 0;
 }
 
@@ -62,11 +62,22 @@ static void manual(struct engine *engine)
     uint64_t start;
     wal_t wal;
     bench_open_wal(&wal, "compact-manual", 0);
-    bench_overwrite(&wal, engine->n_keys, 10);
+    bench_overwrite(&wal, engine->n_keys, 9);
+    engine->values = calloc(engine->n_keys, sizeof *engine->values);
+    if (engine->values == NULL) {
+        bench_die("memory");
+    }
+    for (unsigned i = 0; i < engine->n_keys; i++) {
+        bench_set_random_value();
+        bench_append(&wal, i, NULL);
+        memcpy(engine->values[i], bench_value(), BENCH_VALUE_SIZE);
+    }
+    bench_check(wal_force_sync(&wal));
     start = bench_now_ns();
     bench_check(wal_compact_logs(&wal, engine, get_all_keys, get_value));
     report_figure(&bench.report, "manual compaction, 100 k entries",
                   bench_seconds_since(start), "s");
+    free(engine->values);
     wal_destroy(&wal);
 }
 
@@ -104,7 +115,7 @@ static void automatic(struct engine *engine)
 
 void bench_compaction(void)
 {
-    struct engine engine = {10000 / bench.scale};
+    struct engine engine = {10000 / bench.scale, NULL};
     manual(&engine);
     automatic(&engine);
 }
