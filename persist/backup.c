@@ -178,7 +178,9 @@ static int copy_all(struct backup *b)
     const struct snapshot_manifest *chain = &b->w->compaction.chain;
     int rv = claim(b);
 
-    rv = rv == 0 ? directory_restrict(b->dir, b->w->dir, b->info) : rv;
+    rv = rv == 0 ? failed(b, file_restrict_dir(b->dir, b->w->dir),
+                          "restrict the mode of", b->dir)
+                 : rv;
     rv = rv == 0 ? open_streams(b) : rv;
     rv = rv == 0 ? copy_chain(b, WAL_STREAMS, &b->streams) : rv;
     rv = rv == 0

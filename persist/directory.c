@@ -4,7 +4,6 @@
 #include <limits.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include "util/file.h"
@@ -131,25 +130,4 @@ int directory_check_unowned(const char *dir, struct err_info *info)
                        dir, owner);
     }
     return 0;
-}
-
-int directory_restrict(const char *copy, const char *source,
-                       struct err_info *info)
-{
-    const mode_t group = S_IRGRP | S_IXGRP, shared = S_IRWXG | S_IRWXO;
-    struct stat from, to;
-    int rv = 0;
-
-    if (stat(source, &from) != 0 || stat(copy, &to) != 0) {
-        rv = errno == ENOENT ? 0 : err_from_errno(errno);
-    } else if ((from.st_mode & group) != group &&
-               (to.st_mode & shared & ~from.st_mode) != 0 &&
-               chmod(copy, to.st_mode & (from.st_mode | ~shared)) != 0) {
-        rv = err_from_errno(errno);
-    }
-    return rv == 0 ? 0
-                   : err_set(info, rv,
-                             "cannot give %s the mode of %s: %s; choose a "
-                             "directory that you own",
-                             copy, source, err_text(rv));
 }

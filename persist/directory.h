@@ -24,9 +24,5 @@ void directory_name_in(char message[ERR_MESSAGE_MAX]);
 /* Errors: ERR_INVALID dir is a folder whose files belong to a log, or to the
  * chain of another directory. */
 int directory_check_unowned(const char *dir, struct err_info *info);
-/* If the mode of `source` keeps the group out, do the same for its copy. The
- * library's files are never open to other users. Errors: ERR_ACCESS; ERR_IO. */
-int directory_restrict(const char *copy, const char *source,
-                       struct err_info *info);
 
 #endif

@@ -425,6 +425,23 @@ int file_make_dir(const char *path)
     return last_error();
 }
 
+int file_restrict_dir(const char *copy, const char *source)
+{
+    const mode_t group = S_IRGRP | S_IXGRP, shared = S_IRWXG | S_IRWXO;
+    struct stat from, to;
+
+    if (stat(source, &from) != 0 || stat(copy, &to) != 0) {
+        return last_error();
+    }
+    if ((from.st_mode & group) == group ||
+        (to.st_mode & shared & ~from.st_mode) == 0) {
+        return 0;
+    }
+    return chmod(copy, to.st_mode & (from.st_mode | ~shared)) == 0
+               ? 0
+               : last_error();
+}
+
 int file_sync_dir(const char *path)
 {
     int fd = open_fd(path, O_RDONLY | O_DIRECTORY);

@@ -67,6 +67,9 @@ int file_unlink(const char *path);
  * what they do. to: NULL for unlink. */
 extern int (*file_guard)(const char *from, const char *to);
 int file_make_dir(const char *path); /* 0 also if the directory exists */
+/* If the mode of the directory `source` keeps its group out, do the same for
+ * `copy`. The files of this layer are never open to other users. */
+int file_restrict_dir(const char *copy, const char *source);
 /* Make names durable. Also returns 0 if the file system has no such call, which
  * file_refuses_dir_sync tells; names are then as durable as it makes them. */
 int file_sync_dir(const char *path);

@@ -1,7 +1,7 @@
 /* Compact a log automatically, and at once with a check of the store. */
 #include <kv_persist.h>
 
-enum { N = 100, KEYS_MAX = 1000 };
+enum { N = 100, KEYS_MAX = 10000 };
 
 struct store {
     int n;

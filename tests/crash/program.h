@@ -19,13 +19,16 @@ enum { KIB = 1024, MIB = KIB * KIB, BLOCK = 4 * KIB, DISK_MIB = 512 };
 enum { LIVES = 6, STEPS_MAX = 10, OPS_MAX = 1 << 19, BATCH_KEYS_MAX = 8 };
 enum { WAITS_MAX = 300, LIFE_S = 240 }; /* calls of host_run_ms; for a hang */
 
+/* clang-format off */
 #define EVENTS(X)                                                              \
-    X(crashes)                                                                 \
-    X(batches)                                                                 \
-    X(lost_batches) X(refused_strings) X(lost_tails) X(refused_starts)         \
-        X(wrong_stores) X(wrong_increments) X(lost_manifests) X(increments)    \
-            X(queues) X(short_lives) X(bounds) X(copies) X(salvages)           \
-                X(backups) X(shared_syncs) X(waiting_appends) X(loads)
+    X(crashes) X(batches) X(lost_batches)                                      \
+    X(refused_strings) X(lost_tails) X(refused_starts)                         \
+    X(wrong_stores) X(wrong_increments) X(lost_manifests)                      \
+    X(increments) X(queues) X(short_lives)                                     \
+    X(bounds) X(copies) X(salvages)                                            \
+    X(backups) X(shared_syncs) X(waiting_appends)                              \
+    X(loads)
+/* clang-format on */
 /* These need -f. */
 #define DISK_EVENTS(X) X(full_disks) X(small_volumes)
 

@@ -127,8 +127,8 @@ static const char *snapshot_dir(void)
     return is_joint ? "data/streams" : "separate";
 }
 
-/* A second handle adds an increment after a gap, and follows the snapshot with
- * or without loading it. */
+/* A second handle adds an increment after a gap, and follows the snapshot
+ * before and after loading it. */
 void step_other_handle(void)
 {
     static struct map found;
@@ -144,7 +144,10 @@ void step_other_handle(void)
                                        map_save_changes) != 0 &&
            errno == ERANGE);
     memset(&found, 0, sizeof found);
-    EXPECT(draw(3) == 0 || snapshot_load(&other, &found, map_load) == 0);
+    EXPECT(snapshot_apply_incremental(&other, &found, map_load) != 0 &&
+           errno == ERANGE);
+    world->seen.wrong_increments++;
+    EXPECT(snapshot_load(&other, &found, map_load) == 0);
     for (unsigned n = draw(3); n > 0; n--) {
         step_write();
         step_snapshot();
@@ -153,7 +156,6 @@ void step_other_handle(void)
         EXPECT(map_equals(&found, &p->saved));
     } else {
         EXPECT(errno == ERANGE);
-        world->seen.wrong_increments++;
     }
     snapshot_destroy(&other);
 }

@@ -373,6 +373,13 @@ int file_make_dir(const char *path)
     return d->frozen ? fail(ERR_IO) : 0;
 }
 
+/* A simulated disk has no modes. */
+int file_restrict_dir(const char *copy, const char *source)
+{
+    (void)source;
+    return sim_disk_of(copy)->frozen ? fail(ERR_IO) : 0;
+}
+
 int file_sync_dir(const char *path)
 {
     struct sim_disk *d = sim_disk_of(path);
