@@ -38,6 +38,9 @@ void conn_close(struct conn *c)
     if (c->next_read == CONN_READ_DEFERRED) {
         TAILQ_REMOVE(&s->deferred, c, deferred_entry);
     }
+    if (c->is_reset) {
+        TAILQ_REMOVE(&s->resets, c, reset_entry);
+    }
     if (c->dirty) {
         LIST_REMOVE(c, dirty_entry);
     }
@@ -73,6 +76,15 @@ static void refuse(struct conn *c)
     c->stream.may_read = conn_may_read_before_login;
     c->server->n_refused_here++;
     conn_linger(c);
+}
+
+/* Clients that have left must not keep new ones out. */
+static void close_resets(struct server *s)
+{
+    while (s->stats.n_clients >= s->options.max_clients &&
+           !TAILQ_EMPTY(&s->resets)) {
+        conn_close(TAILQ_FIRST(&s->resets));
+    }
 }
 
 /* own: the local address of a connection. */
@@ -114,6 +126,7 @@ void conn_accept(struct server *s, uv_tcp_t *listener, SSL *ssl)
         listen_peer_name(&c->stream.tcp, name);
         listen_own_name(&c->stream.tcp, own);
     }
+    close_resets(s);
     conn_close_anonymous(s);
     if (s->stats.n_clients >= s->options.max_clients) {
         refuse(c);

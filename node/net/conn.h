@@ -63,7 +63,7 @@ struct conn {
     bool reading;         /* uv_read_start is in effect */
     bool dirty;           /* in server->dirty */
     bool eof;             /* the client has shut down its side */
-    bool is_reset;        /* see conn_reset */
+    bool is_reset;        /* in server->resets; see conn_reset */
     bool answered;        /* replies were sent since the last input */
     bool sends_little;    /* the last read had less than CONN_BULK_BYTES */
     bool refused;         /* in server->n_refused_here */
@@ -77,7 +77,8 @@ struct conn {
     /* DEFERRED: in server->deferred. GRANTED: the next read does not wait. */
     enum { CONN_READ_SHARED, CONN_READ_DEFERRED, CONN_READ_GRANTED } next_read;
     bool uploads; /* in server->uploads */
-    TAILQ_ENTRY(conn) anonymous_entry, deferred_entry, upload_entry;
+    TAILQ_ENTRY(conn)
+    anonymous_entry, deferred_entry, upload_entry, reset_entry;
 };
 
 LIST_HEAD(conn_list, conn);
@@ -94,6 +95,8 @@ struct server {
     struct conn_list all, dirty, paused;
     /* Clients that may not have logged in, oldest first. */
     TAILQ_HEAD(, conn) anonymous;
+    /* Connections that were reset and still have writes, oldest first. */
+    TAILQ_HEAD(, conn) resets;
     /* Clients that wait for a read, in order. */
     TAILQ_HEAD(, conn) deferred;
     uv_idle_t grant;          /* active while there are some */
@@ -145,7 +148,7 @@ void conn_update_reading(struct conn *c);
 void conn_received(struct conn *c, const uint8_t *data, ssize_t n);
 /* The socket has failed. Treat that as the end of the input, so that the writes
  * of the client keep their place. Each call discards the output, or closes c if
- * no write is left. */
+ * no write is left. At the limit of clients, a new connection closes c too. */
 void conn_reset(struct conn *c);
 /* End the session with an error after all earlier replies. */
 void conn_fail(struct conn *c, const char *error);

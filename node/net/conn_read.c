@@ -270,7 +270,10 @@ static void end_input(struct conn *c)
 
 void conn_reset(struct conn *c)
 {
-    c->is_reset = true;
+    if (!c->is_reset) {
+        c->is_reset = true;
+        TAILQ_INSERT_TAIL(&c->server->resets, c, reset_entry);
+    }
     if (c->state < CONN_LINGER && !c->eof) {
         end_input(c);
     }

@@ -212,6 +212,7 @@ int server_open(uv_loop_t *loop, const struct server_options *options,
     LIST_INIT(&s->dirty);
     LIST_INIT(&s->paused);
     TAILQ_INIT(&s->anonymous);
+    TAILQ_INIT(&s->resets);
     listen_init(&s->listener, loop, s);
     uv_timer_init(loop, &s->sweep);
     s->sweep.data = s;

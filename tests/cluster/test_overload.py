@@ -81,15 +81,27 @@ class Overload(unittest.TestCase):
         self.leader.resume()
         until(lambda: self.leader.call('GET', 'n') == '4500')
 
-    def test_reset_is_an_end_of_input(self):
-        node = self.without_leader()
+    def write_and_reset(self, node, key):
         with Connection(node.port) as c:
             c.socket.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack('ii', 1, 0))
-            c.send(('PING',), ('INCR', 'n'))
+            c.send(('PING',), ('INCR', key))
             self.assertEqual(c.receive(), 'PONG')
+
+    def test_reset_is_an_end_of_input(self):
+        node = self.without_leader()
+        self.write_and_reset(node, 'n')
         self.cluster.start()
         until(lambda: node.call('GET', 'n') == '1')
         until(lambda: node.info()['connected_clients'] == '1')
+
+    def test_new_clients_replace_the_oldest_reset_ones_at_the_limit(self):
+        self.others[0].call('CONFIG', 'SET', 'max-clients', 20)
+        node = self.without_leader()
+        for i in range(40):
+            self.write_and_reset(node, i)
+        self.cluster.start()
+        until(lambda: node.call('GET', 39) == '1')
+        self.assertIsNone(node.call('GET', 0))
 
     def test_abandoned_slow_reads_are_dropped_but_pipes_are_not(self):
         for first in range(0, 10 * N_JOBS, N_JOBS):
