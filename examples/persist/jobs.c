@@ -96,7 +96,7 @@ int main(void)
 {
     static struct queue q;
 
-    if (persist_init(&q.persist, "jobs", 1) != 0 ||
+    if (persist_init(&q.persist, "queue", 1) != 0 ||
         wal_recover_bytes(&q.persist.wal, &q, apply) != 0) {
         return fail("open");
     }

@@ -34,7 +34,7 @@ int main(void)
     int restored = 0;
     snapshot_t snap;
 
-    if (snapshot_init(&snap, "snapshots") != 0 ||
+    if (snapshot_init(&snap, "counter") != 0 ||
         snapshot_create_at(&snap, &counter, 1000, save) != 0 ||
         snapshot_create_incremental(&snap, &counter, 1000, 1500,
                                     save_changes) != 0 ||
@@ -45,7 +45,7 @@ int main(void)
     }
     snapshot_destroy(&snap);
 
-    if (snapshot_init(&snap, "snapshots") != 0 ||
+    if (snapshot_init(&snap, "counter") != 0 ||
         snapshot_load(&snap, &restored, load) != 0 ||
         snapshot_apply_incremental(&snap, &restored, apply_changes) != 0) {
         fprintf(stderr, "%s\n", persist_errmsg());

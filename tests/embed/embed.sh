@@ -42,7 +42,9 @@ for program in *.c; do
         gcc -Wall -Wextra -std=c99 -g -O2 -pthread -Werror "$@" "$program" \
             $(pkg-config --cflags concordkv-persist) $libs -o "$name"
         mkdir "$dir/run-$name"
-        (cd "$dir/run-$name" && LD_LIBRARY_PATH="$lib" "$dir/src/$name") || {
+        # A user runs the program beside its file, under the source's name.
+        cp "$name" "$dir/run-$name/${program%.c}"
+        (cd "$dir/run-$name" && LD_LIBRARY_PATH="$lib" "./${program%.c}") || {
             echo "$name failed"
             exit 1
         }
@@ -64,18 +66,18 @@ for program in *.c; do
             ;;
         jobs-*)
             (cd "$dir/run-$name" && LD_LIBRARY_PATH="$lib" "$dir/src/$name") # replays
-            "$dir/prefix/bin/concordctl" inspect log "$dir/run-$name/jobs" \
+            "$dir/prefix/bin/concordctl" inspect log "$dir/run-$name/queue" \
                 --entries >"$dir/log"
             grep -q ' BATCH SET .*; \.\.\. (100 operations)$' "$dir/log"
             grep -q ' BATCH DEL "[^"]*"; SET "[^"]*" "[^"]*"$' "$dir/log"
-            "$dir/prefix/bin/concordctl" inspect log "$dir/run-$name/jobs" \
+            "$dir/prefix/bin/concordctl" inspect log "$dir/run-$name/queue" \
                 --entries --output json |
                 grep -q '"operation":"BATCH","operations":\[{"operation":"DEL",'
             ;;
         compaction-*) "$dir/prefix/bin/concordctl" inspect snapshot \
             "$dir/run-$name/data" | grep -q '^base-.* 100 .* valid$' ;;
         snapshots-*) "$dir/prefix/bin/concordctl" inspect snapshot \
-            "$dir/run-$name/snapshots" | grep -q '^delta-.* valid$' ;;
+            "$dir/run-$name/counter" | grep -q '^delta-.* valid$' ;;
         esac
         n=$((n + 1))
     done
