@@ -196,6 +196,7 @@ struct streams {
     struct snapshot_private *handle; /* NULL: none */
     bool is_loaded;   /* atomic; that handle has filled a store */
     bool is_replayed; /* atomic; the log has filled a store */
+    uint64_t period;  /* in which the log was opened; see loaded.h */
 };
 
 /* Guarded by `lock`; a change is signaled by compaction.wake. */

@@ -298,8 +298,8 @@ int snapshot_create_incremental(snapshot_t *snap, void *engine, uint64_t from,
                                             uint64_t from, uint64_t to));
 /* Call apply once for each increment, in order, except for those that this
  * handle has applied since snapshot_load. Nothing is applied if this
- * handle has not loaded or created their snapshot, or the sequences have a gap
- * (ERANGE), or if a file is damaged (EBADMSG). */
+ * handle has neither loaded their snapshot nor created it from this engine, or
+ * the sequences have a gap (ERANGE), or if a file is damaged (EBADMSG). */
 int snapshot_apply_incremental(snapshot_t *snap, void *engine,
                                int (*apply)(void *engine, FILE *stream));
 

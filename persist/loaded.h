@@ -10,10 +10,15 @@
 #define PERSIST_LOADED_H
 
 #include <stdbool.h>
+#include <stdint.h>
 
 void loaded_add(const void *engine);
-bool loaded_has(const void *engine);
-/* Call when a log closes: the next start may use an address for a new store. */
-void loaded_clear(void);
+/* Whether the store was loaded in that period or a later one. */
+bool loaded_since(const void *engine, uint64_t period);
+
+/* The close of a log ends a period, because the next start may use an address
+ * for a new store. A log ignores the periods before the one of its opening. */
+uint64_t loaded_period(void);
+void loaded_end_period(void);
 
 #endif

@@ -14,6 +14,7 @@
 
 #include "persist/compact.h"
 #include "persist/directory.h"
+#include "persist/loaded.h"
 #include "util/checksum.h"
 #include "raftlog/identity.h"
 #include "raftlog/recover.h"
@@ -272,6 +273,7 @@ static struct wal_private *handle_new(const wal_t *shown, char *dir, bool sync,
     if (sync) {
         w->options[WAL_OPTION_SYNC_POLICY] = WAL_SYNC_ALWAYS;
     }
+    w->streams.period = loaded_period();
     pthread_mutex_init(&w->identity_lock, NULL);
     pthread_mutex_init(&w->lock, NULL);
     commit_init(&w->commit);

@@ -35,6 +35,7 @@ struct snapshot_private {
     uint8_t applied_base[SNAPSHOT_ID_SIZE];
     uint64_t applied_to;
     uint8_t created_base[SNAPSHOT_ID_SIZE]; /* the last one of this handle */
+    const void *created_from;               /* the engine that saved it */
     struct wal_private *log; /* of persist_init; NULL: a separate handle */
 };
 
@@ -351,7 +352,11 @@ static int create_base(struct snapshot_private *s, uint64_t seq,
     struct snapshot_file file;
     int rv = write_file(s, 0, chain_to(s) + 1, &header, call, &file, info);
 
-    return rv == 0 ? adopt(s, &file, NULL, info) : rv;
+    rv = rv == 0 ? adopt(s, &file, NULL, info) : rv;
+    if (rv == 0) {
+        s->created_from = call->engine;
+    }
+    return rv;
 }
 
 /* Check that a new increment could be applied. The whole chain counts, because
@@ -467,13 +472,17 @@ static int give(struct snapshot_private *s, unsigned i, void *engine,
     return rv;
 }
 
-/* Check that the increments continue the state that this handle has seen. */
-static int check_base(const struct snapshot_private *s, struct err_info *info)
+/* Check that the increments continue the state that this handle has seen.
+ * Without a load, only the store that saved the base has it. */
+static int check_base(const struct snapshot_private *s, const void *engine,
+                      struct err_info *info)
 {
     struct stream_header base = {STREAM_HEADER_BASE, 0, 0, {0}};
     int rv;
 
-    if (is_base(s, s->applied_to > 0 ? s->applied_base : s->created_base)) {
+    if (s->applied_to > 0
+            ? is_base(s, s->applied_base)
+            : is_base(s, s->created_base) && engine == s->created_from) {
         return 0;
     }
     rv = s->applied_to == 0 ? read_stream_header(s, 0, &base, info) : 0;
@@ -499,7 +508,7 @@ static int apply_all(struct snapshot_private *s, void *engine,
            s->chain.files[first].to <= s->applied_to) {
         first++;
     }
-    rv = check_base(s, info);
+    rv = check_base(s, engine, info);
     rv = rv == 0 ? verify(s, first, info) : rv;
     rv = rv == 0 ? check_increments(s, first, info) : rv;
     for (unsigned i = first; rv == 0 && i < s->chain.n_files; i++) {

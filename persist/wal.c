@@ -121,7 +121,7 @@ int wal_destroy(wal_t *wal)
         if (!wal_is_forked(wal->wal_private) && wal_inside(wal) != NULL) {
             rv = wal_private_close_within(wal->wal_private, WAL_CLOSE_MS_MAX,
                                           &info);
-            loaded_clear();
+            loaded_end_period();
         }
         memset(wal, 0, sizeof *wal);
     }
@@ -135,7 +135,7 @@ static int check_store(struct wal_private *w, const void *engine)
 {
     struct streams *s = &w->streams;
 
-    if (loaded_has(engine) ||
+    if (loaded_since(engine, s->period) ||
         (__atomic_load_n(&s->is_loaded, __ATOMIC_RELAXED) &&
          !__atomic_load_n(&s->is_replayed, __ATOMIC_RELAXED))) {
         return error_say(

@@ -129,6 +129,19 @@ static void test_state_replay_over_a_snapshot_is_rejected(void **state)
     finish(x);
 }
 
+static void test_state_close_of_another_log_keeps_the_refusal(void **state)
+{
+    struct fixture *x = *state;
+    struct program *g = begin(x);
+    wal_t second;
+    program_ok(replay_into(g));
+    program_ok(wal_init(&second, in(x, "second"), 0));
+    program_ok(snapshot_load(&g->p.snap, &other, program_load));
+    program_ok(wal_destroy(&second));
+    refused(replay_into(&other), EINVAL, "calls of snapshot_load");
+    finish(x);
+}
+
 static void test_state_start_with_two_engines_is_rejected(void **state)
 {
     struct fixture *x = *state;
@@ -180,6 +193,20 @@ static void test_state_increments_of_another_base_are_rejected(void **state)
     }
     snapshot_destroy(&reader);
     finish(x);
+}
+
+static void test_state_increments_need_a_store_with_the_base(void **state)
+{
+    struct program *g = begin(*state);
+    snapshot_t *snap = &g->p.snap;
+    program_ok(snapshot_create_incremental(snap, g, 100, 200, save_range));
+    refused(snapshot_apply_incremental(snap, &other, program_load), ERANGE,
+            "snapshot_load");
+    assert_false(other.exists[150]);
+    program_ok(snapshot_load(snap, &other, program_load));
+    program_ok(snapshot_apply_incremental(snap, &other, program_load));
+    assert_true(other.exists[150]);
+    finish(*state);
 }
 
 static void test_state_increment_after_a_restart_needs_a_sequence(void **state)
@@ -286,9 +313,11 @@ int main(void)
         fixture_test(test_state_compaction_during_appends_keeps_all_keys),
         fixture_test(test_state_compaction_of_zero_bytes_succeeds),
         fixture_test(test_state_replay_over_a_snapshot_is_rejected),
+        fixture_test(test_state_close_of_another_log_keeps_the_refusal),
         fixture_test(test_state_start_with_two_engines_is_rejected),
         fixture_test(test_state_failed_write_in_the_close_is_reported),
         fixture_test(test_state_increments_of_another_base_are_rejected),
+        fixture_test(test_state_increments_need_a_store_with_the_base),
         fixture_test(test_state_increment_after_a_restart_needs_a_sequence),
         fixture_test(test_state_snapshot_in_a_folder_of_the_log_is_rejected),
         fixture_test(test_state_files_of_the_user_are_kept),
