@@ -202,42 +202,25 @@ int compact_finish(struct wal_private *w, struct snapshot_writer *writer,
 /* ---- runs -----------------------------------------------------------------*/
 
 struct collect {
-    struct run *run;
+    struct run run;
     struct throttle *throttle;
     size_t bytes_max;
     uint64_t space; /* on the disk */
     uint64_t last;  /* last sequence in the run */
-    uint64_t n_operations;
 };
 
 enum { RUN_FULL = 1 };
 
-/* Whether the run's file needs its share of the disk. Tiny entries can take
- * twice their memory in a file, so both sizes count. */
-static bool fills_space(const struct collect *c)
+/* Whether the run has used its memory, or its file needs its share of the disk.
+ * Tiny entries can take twice their memory in a file, so both sizes count. */
+static bool is_full(const struct collect *c)
 {
-    size_t bytes = c->run->bytes - c->run->dropped_bytes;
+    const struct run *r = &c->run;
 
-    return bytes >= RUN_BYTES_MIN &&
-           (bytes >= c->space / 2 ||
-            run_file_bytes_max(c->run) >= c->space / 4 * 3);
-}
-
-/* Superseded entries take no space in the file. If they counted, short runs
- * would fill the disk with copies of the same keys before a segment is free. */
-static bool is_full(struct collect *c)
-{
-    size_t n = c->run->n;
-
-    if (c->run->bytes >= c->bytes_max) {
-        return true;
-    }
-    if (!fills_space(c)) {
-        return false;
-    }
-    run_reduce(c->run);
-    /* A small gain does not pay for the next sort. */
-    return n - c->run->n < n / 8 || fills_space(c);
+    return r->added_bytes >= c->bytes_max ||
+           (r->kept_bytes >= RUN_BYTES_MIN &&
+            (r->kept_bytes >= c->space / 2 ||
+             run_file_bytes_max(r) >= c->space / 4 * 3));
 }
 
 static int on_entry(void *ctx, uint64_t seq, const struct entry *e)
@@ -248,7 +231,7 @@ static int on_entry(void *ctx, uint64_t seq, const struct entry *e)
     if (seq != c->last && is_full(c)) { /* never within a batch */
         return RUN_FULL;
     }
-    rv = run_add(c->run, ++c->n_operations, e);
+    rv = run_add(&c->run, e);
     if (rv == 0) {
         c->last = seq;
         rv = throttle_spend(c->throttle, e->key.size + e->value.size);
@@ -278,32 +261,27 @@ static int write_run(struct wal_private *w, struct run *run, uint64_t to,
 }
 
 /* Write one run of the entries after the chain, at most through `to`. */
-static int step(struct wal_private *w, struct run *run, uint64_t to,
-                struct throttle *throttle, struct err_info *info)
+static int step(struct wal_private *w, uint64_t to, struct throttle *throttle,
+                struct err_info *info)
 {
-    uint64_t space = compact_space_free(w);
-    struct collect c = {run,   throttle, w->compaction.limits.memory_bytes,
-                        space, 0,        0};
+    struct collect c = {.throttle = throttle,
+                        .bytes_max = w->compaction.limits.memory_bytes,
+                        .space = compact_space_free(w)};
     int rv;
 
-    run_clear(run);
+    run_init(&c.run, checksum(w->cluster_id, sizeof w->cluster_id, to));
     rv = log_read(w, compact_chain_to(w) + 1, to, on_entry, &c, info);
-    if (rv == RUN_FULL) {
-        rv = 0;
-    }
-    if (rv == 0 && fills_space(&c)) {
-        run_reduce(run); /* a batch can overwrite its own keys */
-    }
-    if (rv == 0) {
-        rv = write_run(w, run, c.last, throttle, info);
+    if (rv == 0 || rv == RUN_FULL) {
+        rv = write_run(w, &c.run, c.last, throttle, info);
     }
     if (rv == 0) {
         pthread_mutex_lock(&w->lock);
-        w->counters.compact_read_bytes += run->bytes;
-        w->counters.reading_bytes += run->bytes;
+        w->counters.compact_read_bytes += c.run.added_bytes;
+        w->counters.reading_bytes += c.run.added_bytes;
         pthread_mutex_unlock(&w->lock);
         compact_release(w);
     }
+    run_close(&c.run);
     return rv;
 }
 
@@ -410,23 +388,19 @@ static int merge_if_due(struct wal_private *w, struct throttle *throttle,
 int compact_range(struct wal_private *w, uint64_t to, struct throttle *throttle,
                   struct err_info *info)
 {
-    struct run run;
     int rv = 0;
 
-    run_init(&run);
     if (w->compaction.chain.n_files == SNAPSHOT_FILES_MAX ||
         compact_chain_to(w) == to) {
         rv = merge_if_due(w, throttle, info); /* it was interrupted */
     }
     while (rv == 0 && compact_chain_to(w) < to) {
-        rv = step(w, &run, to, throttle, info);
-        run_clear(&run);
+        rv = step(w, to, throttle, info);
         rv = rv == 0 ? merge_if_due(w, throttle, info) : rv;
         if (rv == 0 && throttle->is_in_append && compact_chain_to(w) < to) {
             rv = ERR_STOPPED;
         }
     }
-    run_close(&run);
     return rv;
 }
 

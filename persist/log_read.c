@@ -17,7 +17,7 @@
 enum { PIECE_BYTES = 4 * 1024 * 1024 }; /* a full frame of the log */
 
 struct piece {
-    struct raftlog_entry *entries; /* each holds a reference to its block */
+    struct raftlog_entry *entries; /* neighbors share a block reference */
     size_t n;
     size_t capacity;
     int status;
@@ -37,7 +37,9 @@ static void on_read(void *ctx, int status, uint64_t first,
     }
     for (size_t i = 0; p->status == 0 && i < n; i++) {
         p->entries[i] = entries[i];
-        (void)block_ref(entries[i].block);
+        p->entries[i].block = i > 0 && entries[i].block == entries[i - 1].block
+                                  ? NULL
+                                  : block_ref(entries[i].block);
         p->n++;
     }
     p->arrived = true;

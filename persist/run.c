@@ -1,177 +1,248 @@
+/* A hash table drops superseded operations as they arrive, so only different
+ * keys are sorted. The sort reuses the table: one half holds the keys, and the
+ * other is its scratch space. */
 #include "persist/run.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-#include "util/array.h"
-
-enum { CHUNK_SIZE = 1024 * 1024, RECORD_OVERHEAD = 80 };
+enum {
+    CHUNK_SIZE = 1024 * 1024,
+    RECORD_OVERHEAD = 80, /* in a file */
+    ITEM_OVERHEAD = 64,   /* in memory: the item, and about three slots */
+    SLOTS_MIN = 256,
+    /* Fewer keys, or those with a longer common prefix, are left to qsort. */
+    RADIX_KEYS_MIN = 32,
+    RADIX_DEPTH_MAX = 128,
+    PREFETCH_SLOTS = 8
+};
 
 struct run_item {
-    const uint8_t *key; /* the value follows it */
-    uint32_t key_size;
-    uint32_t value_size;
-    uint64_t order;
-    uint8_t kind;
+    uint32_t key_size, value_size, value_capacity;
+    bool is_deleted;
+    uint8_t data[]; /* the key, then the value */
+};
+
+struct run_slot {
+    uint64_t word;         /* the hash; during the sort, 8 bytes of the key */
+    struct run_item *item; /* NULL: the slot is free */
 };
 
 struct run_chunk {
     struct run_chunk *next;
-    size_t used;
-    size_t size;
+    size_t used, size;
     uint8_t data[];
 };
 
-void run_init(struct run *r)
+void run_init(struct run *r, uint64_t seed)
 {
-    memset(r, 0, sizeof *r);
+    *r = (struct run){.seed = seed};
 }
 
-void run_clear(struct run *r)
+void run_close(struct run *r)
 {
     while (r->chunks != NULL) {
         struct run_chunk *chunk = r->chunks;
         r->chunks = chunk->next;
         free(chunk);
     }
-    r->n = 0;
-    r->bytes = 0;
-    r->dropped_bytes = 0;
+    free(r->slots);
 }
 
-void run_close(struct run *r)
+static struct bytes key_of(const struct run_item *item)
 {
-    run_clear(r);
-    free(r->items);
-    r->items = NULL;
-    r->capacity = 0;
+    return (struct bytes){item->data, item->key_size};
 }
 
-static uint8_t *take(struct run *r, size_t size)
+static struct run_item *new_item(struct run *r, const struct entry *e)
 {
-    struct run_chunk *chunk = r->chunks;
+    size_t size =
+        (sizeof(struct run_item) + e->key.size + e->value.size + 3) / 4 * 4;
     size_t chunk_size = size > CHUNK_SIZE ? size : CHUNK_SIZE;
+    struct run_chunk *chunk = r->chunks;
+    struct run_item *item;
 
     if (chunk == NULL || chunk->size - chunk->used < size) {
         chunk = malloc(sizeof *chunk + chunk_size);
         if (chunk == NULL) {
             return NULL;
         }
-        chunk->next = r->chunks;
-        chunk->used = 0;
-        chunk->size = chunk_size;
+        *chunk = (struct run_chunk){r->chunks, 0, chunk_size};
         r->chunks = chunk;
     }
+    item = (void *)(chunk->data + chunk->used);
     chunk->used += size;
-    return chunk->data + chunk->used - size;
+    item->key_size = (uint32_t)e->key.size;
+    item->value_capacity = (uint32_t)e->value.size;
+    if (e->key.size > 0) {
+        memcpy(item->data, e->key.data, e->key.size);
+    }
+    r->bytes += ITEM_OVERHEAD + e->key.size + e->value.size;
+    return item;
 }
 
-int run_add(struct run *r, uint64_t order, const struct entry *e)
+/* Return the slot of the key, or the free one for it. NULL is a new key. */
+static struct run_slot *find(const struct run *r, uint64_t hash,
+                             const struct bytes *key)
 {
-    size_t size = e->key.size + e->value.size;
-    struct run_item *item;
-    uint8_t *data;
+    for (size_t i = (size_t)hash;; i++) {
+        struct run_slot *s = &r->slots[i & (r->n_slots - 1)];
+
+        if (s->item == NULL || (s->word == hash && key != NULL &&
+                                bytes_compare(key_of(s->item), *key) == 0)) {
+            return s;
+        }
+    }
+}
+
+static int grow(struct run *r)
+{
+    struct run old = *r;
+
+    r->n_slots = old.n_slots == 0 ? SLOTS_MIN : 2 * old.n_slots;
+    r->slots = calloc(r->n_slots, sizeof *r->slots);
+    if (r->slots == NULL) {
+        *r = old;
+        return ERR_NOMEM;
+    }
+    for (size_t i = 0; i < old.n_slots; i++) {
+        if (old.slots[i].item != NULL) {
+            *find(r, old.slots[i].word, NULL) = old.slots[i];
+        }
+    }
+    free(old.slots);
+    return 0;
+}
+
+int run_add(struct run *r, const struct entry *e)
+{
+    size_t bytes = ITEM_OVERHEAD + e->key.size + e->value.size;
+    uint64_t hash = checksum(e->key.data, e->key.size, r->seed);
+    struct run_item *old, *item;
+    struct run_slot *slot;
 
     if (e->kind == ENTRY_NOOP) {
         return 0;
     }
-    data =
-        array_reserve(&r->items, &r->capacity, r->n + 1, sizeof *r->items) == 0
-            ? take(r, size)
-            : NULL;
-    if (data == NULL) {
+    if (r->n == r->n_slots / 2 && grow(r) != 0) {
         return ERR_NOMEM;
     }
-    if (e->key.size > 0) {
-        memcpy(data, e->key.data, e->key.size);
+    slot = find(r, hash, &e->key);
+    old = slot->item;
+    item = old != NULL && old->value_capacity >= e->value.size ? old
+                                                               : new_item(r, e);
+    if (item == NULL) {
+        return ERR_NOMEM;
     }
-    if (e->value.size > 0) {
-        memcpy(data + e->key.size, e->value.data, e->value.size);
-    }
-    item = &r->items[r->n++];
-    item->key = data;
-    item->key_size = (uint32_t)e->key.size;
+    r->n += old == NULL;
+    r->added_bytes += bytes;
+    r->kept_bytes += old == NULL ? bytes : e->value.size - old->value_size;
+    *slot = (struct run_slot){hash, item};
+    item->is_deleted = e->kind == ENTRY_DEL;
     item->value_size = (uint32_t)e->value.size;
-    item->order = order;
-    item->kind = (uint8_t)e->kind;
-    /* Sorting may copy the items. */
-    r->bytes += size + 2 * sizeof *item;
+    if (e->value.size > 0) {
+        memcpy(item->data + e->key.size, e->value.data, e->value.size);
+    }
     return 0;
 }
 
 uint64_t run_file_bytes_max(const struct run *r)
 {
-    uint64_t raw =
-        r->bytes - r->dropped_bytes + (uint64_t)RECORD_OVERHEAD * r->n;
+    uint64_t raw = r->kept_bytes + (uint64_t)RECORD_OVERHEAD * r->n;
+
     return raw + raw / 64 + 128 * 1024;
 }
 
-static int compare_keys(const struct run_item *a, const struct run_item *b)
-{
-    struct bytes x = {a->key, a->key_size};
-    struct bytes y = {b->key, b->key_size};
+/* ---- the sort -------------------------------------------------------------*/
 
-    return bytes_compare(x, y);
+static int by_key(const void *a, const void *b)
+{
+    const struct run_slot *x = a, *y = b;
+
+    return bytes_compare(key_of(x->item), key_of(y->item));
 }
 
-static int by_key_and_order(const void *a, const void *b)
+/* A stable counting sort by the byte of `word` that begins at bit `shift`. */
+static void sort_by_byte(struct run_slot *slots, struct run_slot *scratch,
+                         size_t n, unsigned shift)
 {
-    const struct run_item *x = a;
-    const struct run_item *y = b;
-    int order = compare_keys(x, y);
+    uint32_t next[256] = {0};
 
-    if (order != 0) {
-        return order;
+    for (size_t i = 0; i < n; i++) {
+        next[slots[i].word >> shift & 255]++;
     }
-    return x->order < y->order ? -1 : x->order > y->order;
+    for (uint32_t i = 0, sum = 0; i < 256; i++) {
+        sum += next[i];
+        next[i] = sum - next[i];
+    }
+    for (size_t i = 0; i < n; i++) {
+        scratch[next[slots[i].word >> shift & 255]++] = slots[i];
+    }
+    memcpy(slots, scratch, n * sizeof *slots);
 }
 
-void run_reduce(struct run *r)
+/* Sort keys that agree in their first `depth` bytes, by 8 bytes at a time. A
+ * short key counts as padded with zeroes; qsort decides the ties. */
+static void sort(struct run_slot *slots, struct run_slot *scratch, size_t n,
+                 size_t depth)
 {
-    size_t n_kept = 0;
+    uint64_t differing = 0;
 
-    if (r->n > 1) {
-        qsort(r->items, r->n, sizeof *r->items, by_key_and_order);
+    if (n < RADIX_KEYS_MIN || depth >= RADIX_DEPTH_MAX) {
+        qsort(slots, n, sizeof *slots, by_key);
+        return;
     }
-    for (size_t i = 0; i < r->n; i++) {
-        const struct run_item *item = &r->items[i];
+    for (size_t i = 0; i < n; i++) {
+        struct bytes key = key_of(slots[i].item);
+        uint64_t word = 0;
 
-        if (i + 1 < r->n && compare_keys(item, item + 1) == 0) {
-            r->dropped_bytes +=
-                2 * sizeof *item + item->key_size + item->value_size;
-        } else {
-            r->items[n_kept++] = *item;
+        __builtin_prefetch(
+            slots[i + PREFETCH_SLOTS < n ? i + PREFETCH_SLOTS : i].item);
+        for (size_t at = depth; at < depth + 8; at++) {
+            word = word << 8 | (at < key.size ? key.data[at] : 0);
+        }
+        slots[i].word = word;
+        differing |= word ^ slots[0].word;
+    }
+    for (unsigned shift = 0; shift < 64; shift += 8) {
+        if ((differing >> shift & 255) != 0) {
+            sort_by_byte(slots, scratch, n, shift);
         }
     }
-    r->n = n_kept;
-}
-
-static void describe(const struct run_item *item, struct snapshot_record *out)
-{
-    memset(out, 0, sizeof *out);
-    out->kind = item->kind == ENTRY_DEL ? SNAPSHOT_TOMBSTONE : SNAPSHOT_KEY;
-    out->key.data = item->key;
-    out->key.size = item->key_size;
-    if (item->kind != ENTRY_DEL) {
-        out->value.data = item->key + item->key_size;
-        out->value.size = item->value_size;
+    for (size_t first = 0, end = 1; first < n; first = end++) {
+        while (end < n && slots[end].word == slots[first].word) {
+            end++;
+        }
+        if (end - first > 1) {
+            sort(slots + first, scratch, end - first, depth + 8);
+        }
     }
 }
 
 int run_write(struct run *r, bool is_base, run_add_cb add, void *ctx)
 {
+    size_t n = 0;
     int rv = 0;
 
-    run_reduce(r);
-    for (size_t i = 0; rv == 0 && i < r->n; i++) {
-        const struct run_item *item = &r->items[i];
-        struct snapshot_record record;
+    for (size_t i = 0; i < r->n_slots; i++) {
+        r->slots[n] = r->slots[i];
+        n += r->slots[n].item != NULL;
+    }
+    if (n > 1) {
+        sort(r->slots, r->slots + n, n, 0);
+    }
+    for (size_t i = 0; rv == 0 && i < n; i++) {
+        const struct run_item *item = r->slots[i].item;
+        struct snapshot_record record = {
+            .kind = item->is_deleted ? SNAPSHOT_TOMBSTONE : SNAPSHOT_KEY,
+            .key = key_of(item),
+            .value = {item->data + item->key_size, item->value_size}};
 
-        if (is_base && item->kind == ENTRY_DEL) {
-            continue; /* a base has no tombstones */
+        __builtin_prefetch(
+            r->slots[i + PREFETCH_SLOTS < n ? i + PREFETCH_SLOTS : i].item);
+        if (!is_base || !item->is_deleted) {
+            rv = add(ctx, &record);
         }
-        describe(item, &record);
-        rv = add(ctx, &record);
     }
     return rv;
 }

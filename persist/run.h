@@ -1,8 +1,8 @@
-/* A sorted run: the operations of a range of the log, in memory. The last one
- * of each key is written to a base or a delta.
+/* A run: the last operation of each key in a range of the log, in memory. It is
+ * sorted and written to a base or a delta.
  *
- * Calling sequence: run_init; run_add until it is full; run_write; run_clear
- * before the next range. One thread. */
+ * Calling sequence: run_init; run_add until it is full; run_write once;
+ * run_close, also after an error. One thread. */
 #ifndef PERSIST_RUN_H
 #define PERSIST_RUN_H
 
@@ -12,25 +12,22 @@
 #include "persist/entry.h"
 #include "snapshot/snapshot.h"
 
-struct run_item;
-struct run_chunk;
-
 struct run {
-    struct run_item *items;
-    size_t n, capacity;
+    struct run_slot *slots; /* a hash table, at most half full */
+    size_t n, n_slots;
+    uint64_t seed;
     struct run_chunk *chunks; /* of keys and values, newest first */
     size_t bytes;             /* of memory in use */
-    size_t dropped_bytes;     /* the part of it that run_reduce has dropped */
+    size_t kept_bytes;        /* the part of it that is not superseded */
+    uint64_t added_bytes;     /* the same if no operation were superseded */
 };
 
-void run_init(struct run *r);
+/* A seed that others cannot guess protects against keys that collide. */
+void run_init(struct run *r, uint64_t seed);
 void run_close(struct run *r);
-void run_clear(struct run *r);
-/* Copy one operation into the run; a no-op entry is ignored. Of the operations
- * of a key, that with the highest `order` counts. Errors: ERR_NOMEM. */
-int run_add(struct run *r, uint64_t order, const struct entry *e);
-/* Sort the run and drop superseded operations. Their memory stays in use. */
-void run_reduce(struct run *r);
+/* Copy one operation into the run, in place of an earlier one of its key. A
+ * no-op entry is ignored. Errors: ERR_NOMEM. */
+int run_add(struct run *r, const struct entry *e);
 /* Return the maximum size of this run's file. */
 uint64_t run_file_bytes_max(const struct run *r);
 /* Sort the run and pass its records to `add`, whose non-zero return stops and
