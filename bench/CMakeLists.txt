@@ -44,8 +44,8 @@ file(GLOB sources CONFIGURE_DEPENDS storage/persist_*.c)
 add_executable(persist_bench ${sources})
 target_link_libraries(persist_bench PRIVATE persist m)
 
-# The same next to RocksDB and LevelDB, which it loads at run time.
-add_executable(library_bench storage/library_bench.c)
+# The same next to four other stores, which it loads at run time.
+add_executable(library_bench storage/library_bench.c storage/library_store.c)
 target_link_libraries(library_bench PRIVATE persist ${CMAKE_DL_LIBS})
 
 # Checks histories of clients: check/history.h has the format.

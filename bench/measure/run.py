@@ -33,7 +33,7 @@ Those of `sick`, `storage` and `peer-faults` are replaced one by one, so options
 If a setting fails, the others still run, and the exit code is 1.
 
 Needs root, Go, `scripts/install-deps bench check` and `scripts/build`.
-`storage` runs only if it is named, and takes about 30 minutes; with --before, 45.
+`storage` runs only if it is named, and takes about 35 minutes; with --before, 50.
 So do `peer-faults` and `choices`, which ignore --before. Together they take about 25 minutes;
 with --rounds 2 --row-seconds 15, about 15.
 The other settings together take about 26 minutes; with --before, 38.
@@ -91,7 +91,7 @@ def parse() -> argparse.Namespace:
         ('clients', 50, 'loopback: connections'),
         ('seconds', 15, 'sick: length of each fault'),
         ('keys', 1000000, 'storage, peer-faults, choices and overload: keys; other sizes follow'),
-        ('steady', 60, 'storage: seconds of the steady load on a volume'),
+        ('steady', 60, 'storage: seconds of the steady load on a volume or a library'),
         ('port', 17001, 'the first port, except in failover, sick and zones'))
     add = parser.add_argument
     add('--requests', type=common.positive, metavar='N',
@@ -105,7 +105,7 @@ def parse() -> argparse.Namespace:
     add('--etcd', type=Path, default=sick.ETCD, metavar='FILE',
         help="sick and peer-faults: the server of etcd (default Debian's, which is installed)")
     add('--topics', nargs='+', choices=storage.TOPICS, default=storage.TOPICS,
-        help='storage (default all)')
+        help='storage: those to measure, and to write with --page (default all)')
     add('--values', nargs='+', choices=storage.VALUES, default=storage.VALUES,
         help='storage: the values of the topic bytes (default all)')
     add('--mb-s', type=common.positive, nargs='+', default=(40, 125), metavar='N',
@@ -175,14 +175,15 @@ def split_page(page: Path, name: str) -> tuple[str, str, str]:
     return f'{head}{begin}\n', old, end + tail
 
 
-def write_page(name: str) -> None:
+def write_page(args: argparse.Namespace, name: str) -> None:
     results = Results(OUT / f'{name}.json', [NOW])
     head, old, tail = split_page(PAGE, name)
     text = '' if name in ('sick', 'overload') else SETTINGS[name].tables(results)
-    if name in (*CAPTIONS, 'storage') and (chart := SETTINGS[name].chart(results)):
+    has_chart = name in CAPTIONS or (name == 'storage' and 'bytes' in args.topics)
+    if has_chart and (chart := SETTINGS[name].chart(results)):
         PAGE.with_name(CHARTS[name]).write_text(chart)
     if name == 'storage':
-        text = storage.section(results, old)
+        text = storage.section(results, old, args.topics)
     elif name in CAPTIONS:
         text = f'![{CAPTIONS[name]}]({CHARTS[name]})\n\n{text}'
     PAGE.write_text(head + text + tail)
@@ -214,7 +215,7 @@ def main() -> None:
         if name in CHARTS and (chart := setting.chart(results)):
             (OUT / CHARTS[name]).write_text(chart)
         if args.page and name not in NOT_ON_PAGE:
-            write_page(name)
+            write_page(args, name)
     print(table(('through a gateway', 'before → now' if args.before else ''), rows), end='')
     if failed:
         sys.exit(f'results are missing or invalid: run bench/measure/run.py {" ".join(failed)}')

@@ -2,6 +2,7 @@
 section. A topic without results keeps its part of the section as it is."""
 import argparse
 import re
+from typing import Container
 
 import common
 import storage_bytes
@@ -41,10 +42,11 @@ def tables(r: Results) -> str:
     return ''.join(topic.tables(r) for topic in TOPICS.values())
 
 
-def section(r: Results, old: str) -> str:
-    """Return the section that replaces `old`."""
+def section(r: Results, old: str, names: Container[str]) -> str:
+    """Return the section that replaces `old`. Only the parts of these topics change."""
     parts = dict(re.findall(r'^### (.*?)\n\n(.*?)(?=^### |\Z)', old, re.M | re.S))
-    parts.update({topic.TITLE: topic.text(r) for topic in TOPICS.values() if topic.tables(r)})
+    parts.update({topic.TITLE: topic.text(r) for name, topic in TOPICS.items()
+                  if name in names and topic.tables(r)})
     text = ''.join(f'### {topic.TITLE}\n\n{parts[topic.TITLE]}'
                    for topic in TOPICS.values() if topic.TITLE in parts)
     return text and HEAD + text

@@ -1,392 +1,201 @@
-/* Runs one load on the embedded library, RocksDB or LevelDB, each with its
- * default options, and prints the results as JSON; see
- * bench/measure/storage_library.py.
+/* Runs one load on a store of library_store.h, and prints the results as JSON;
+ * see bench/measure/storage_library.py. DIR must exist.
  *
- *   library_bench STORE DIR synced|unsynced|batches THREADS MILLISECONDS
- *   library_bench STORE DIR compact KEYS ROUNDS
- *
- * STORE is concordkv, rocksdb or leveldb. The C interfaces of the last two
- * differ only in that prefix. They are loaded at run time, so the build does
- * not need them, and the memory of a run is that of one store. */
-#include <dlfcn.h>
-#include <inttypes.h>
-#include <stdbool.h>
+ *   library_bench STORE DIR synced MILLISECONDS THREADS
+ *   library_bench STORE DIR batches|bulk MILLISECONDS
+ *       overwrite RATE_KEYS keys at random; `bulk` commits each BULK_OPS puts
+ *   library_bench STORE DIR load KEYS
+ *       as `bulk`: write each key, then twice as many in a moving window; rest
+ *   library_bench STORE DIR delete KEYS
+ *       as `bulk`: delete nine of ten keys of `load`; rest */
+#include <pthread.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+#include <unistd.h>
 
-#include "persist/kv_persist.h"
+#include "bench/storage/library_store.h"
 
 enum {
     RATE_KEYS = 100000,
-    KEY_SIZE = 32,
-    VALUE_BYTES = 100,
-    RELEASE_MS_MAX = 30000,
+    BULK_OPS = 10000,
+    WINDOW_SHARE = 20, /* the window is this part of the keys */
     THREADS_MAX = 256,
-    APPENDS_PER_CLOCK_READ = 16,
-    BATCH_OPS = 100
-};
-
-struct store {
-    const char *name;
-    wal_t wal;
-    void *library; /* NULL: the store is `wal` */
-    void *db;
-    void *write_options;
-    void (*put)(void *db, void *options, const char *key, size_t key_size,
-                const char *value, size_t value_size, char **error);
-    bool batches;    /* the load is synced batches of BATCH_OPS */
-    unsigned n_keys; /* of the load `compact` */
-    unsigned last_round;
+    N_LETTERS = 256 * 1024,
+    WORD_BYTES = 10,
+    REST_S_MAX = 120,
+    REST_STEP_US = 250000,
+    BUSY_PERCENT = 2 /* of a core, in a step of the rest */
 };
 
 struct writer {
     pthread_t thread;
-    struct store *store;
-    double until_s;
-    unsigned seed;
-    uint64_t n_appends;
+    uint64_t seed, n_puts;
+    double last_s, longest_s;
+    char keys[STORE_BATCH_OPS][STORE_KEY_BYTES + 1];
+    char values[STORE_BATCH_OPS][STORE_VALUE_BYTES + 1];
 };
 
-static void require(bool ok, const char *problem)
-{
-    if (!ok) {
-        (void)fprintf(stderr, "library_bench: %s\n", problem);
-        exit(1);
-    }
-}
+static const struct store *store;
+static unsigned n_in_commit; /* 0: each put is durable */
+static double until_s;
+static char letters[N_LETTERS];
 
-static void require_wal(int rv)
-{
-    if (rv != 0) {
-        require(false, persist_errmsg());
-    }
-}
-
-static double now_s(void)
+static double seconds(clockid_t clock)
 {
     struct timespec t;
 
-    clock_gettime(CLOCK_MONOTONIC, &t);
+    clock_gettime(clock, &t);
     return (double)t.tv_sec + (double)t.tv_nsec / 1e9;
 }
 
-/* ---- the stores -----------------------------------------------------------*/
-
-/* Set the function pointer at `out` to the function STORE_name. */
-static void find(const struct store *s, const char *name, void *out)
+static unsigned draw(struct writer *w, unsigned n)
 {
-    char symbol[128];
-    void *address;
-
-    (void)snprintf(symbol, sizeof symbol, "%s_%s", s->name, name);
-    address = dlsym(s->library, symbol);
-    require(address != NULL, dlerror());
-    memcpy(out, (const void *)&address, sizeof address);
+    w->seed = w->seed * UINT64_C(2862933555777941757) + 3037000493;
+    return (unsigned)((w->seed >> 32) * n >> 32);
 }
 
-/* Return new options of a kind, with one flag set to `value`. */
-static void *new_options(const struct store *s, const char *creator,
-                         const char *setter, bool value)
+/* Half of a value is random letters, and half is the same for all keys. */
+static void put(struct writer *w, unsigned number, bool deletes)
 {
-    void *(*create)(void);
-    void (*set)(void *options, unsigned char value);
-    void *options;
+    char *key = w->keys[w->n_puts % STORE_BATCH_OPS];
+    char *value = w->values[w->n_puts % STORE_BATCH_OPS];
+    double now;
 
-    find(s, creator, (void *)&create);
-    find(s, setter, (void *)&set);
-    options = create();
-    set(options, value);
-    return options;
-}
-
-static void open_store(struct store *s, const char *dir, bool sync)
-{
-    void *(*open_db)(void *options, const char *dir, char **error);
-    char file[128];
-    char *error = NULL;
-
-    if (strcmp(s->name, "concordkv") == 0) {
-        require_wal(wal_init(&s->wal, dir, sync));
-        return;
+    for (unsigned i = STORE_KEY_BYTES; i-- > 0; number /= 10) {
+        key[i] = (char)('0' + number % 10);
     }
-    (void)snprintf(file, sizeof file, "lib%s.so", s->name);
-    s->library = dlopen(file, RTLD_NOW);
-    require(s->library != NULL, dlerror());
-    find(s, "open", (void *)&open_db);
-    find(s, "put", (void *)&s->put);
-    s->write_options =
-        new_options(s, "writeoptions_create", "writeoptions_set_sync", sync);
-    s->db = open_db(
-        new_options(s, "options_create", "options_set_create_if_missing", true),
-        dir, &error);
-    require(error == NULL, error);
+    memset(value, '.', STORE_VALUE_BYTES);
+    for (unsigned i = 0; i < STORE_VALUE_BYTES / 2; i += WORD_BYTES) {
+        memcpy(value + i, letters + draw(w, N_LETTERS - WORD_BYTES),
+               WORD_BYTES);
+    }
+    store->put(key, deletes ? NULL : value);
+    w->n_puts++;
+    if (n_in_commit > 0 && w->n_puts % n_in_commit == 0) {
+        store->commit();
+    }
+    now = seconds(CLOCK_MONOTONIC);
+    if (now - w->last_s > w->longest_s) {
+        w->longest_s = now - w->last_s;
+    }
+    w->last_s = now;
 }
 
-static void close_store(struct store *s)
+static bool owes_commit(const struct writer *w)
 {
-    void (*close_db)(void *db);
-
-    if (s->library == NULL) {
-        wal_destroy(&s->wal);
-        return;
-    }
-    find(s, "close", (void *)&close_db);
-    close_db(s->db);
+    return n_in_commit > 0 && w->n_puts % n_in_commit != 0;
 }
 
-static void append(struct store *s, unsigned number, const char *value)
+static void *overwrite_main(void *writer)
 {
-    char key[KEY_SIZE];
-    int size = snprintf(key, sizeof key, "key:%08u", number);
-    char *error = NULL;
+    struct writer *w = writer;
 
-    if (s->library == NULL) {
-        require_wal(wal_append(&s->wal, WAL_OP_SET, key, value));
-        return;
-    }
-    s->put(s->db, s->write_options, key, (size_t)size, value, VALUE_BYTES,
-           &error);
-    require(error == NULL, error);
-}
-
-/* ---- the rate -------------------------------------------------------------*/
-
-static void *write_main(void *arg)
-{
-    struct writer *w = arg;
-    char value[VALUE_BYTES + 1];
-    unsigned seed = w->seed;
-    uint64_t n = 0;
-
-    while (now_s() < w->until_s) {
-        for (unsigned i = 0; i < APPENDS_PER_CLOCK_READ; i++) {
-            (void)snprintf(value, sizeof value, "%0*" PRIu64, VALUE_BYTES, n++);
-            append(w->store, (unsigned)rand_r(&seed) % RATE_KEYS, value);
-        }
-    }
-    w->n_appends = n;
+    do {
+        put(w, draw(w, RATE_KEYS), false);
+    } while (w->last_s < until_s || owes_commit(w));
     return NULL;
 }
 
-/* One thread's WriteBatch of RocksDB or LevelDB. */
-struct write_batch {
-    void *batch;
-    void (*clear)(void *batch);
-    void (*put)(void *batch, const char *key, size_t key_size,
-                const char *value, size_t value_size);
-    void (*write)(void *db, void *options, void *batch, char **error);
-    void (*destroy)(void *batch);
-};
-
-static void open_batch(const struct store *s, struct write_batch *b)
+static void overwrite(struct writer *writers, unsigned n_threads)
 {
-    void *(*create)(void);
-
-    find(s, "writebatch_create", (void *)&create);
-    find(s, "writebatch_clear", (void *)&b->clear);
-    find(s, "writebatch_put", (void *)&b->put);
-    find(s, "writebatch_destroy", (void *)&b->destroy);
-    find(s, "write", (void *)&b->write);
-    b->batch = create();
-}
-
-static void append_batch(struct store *s, const struct write_batch *b,
-                         const wal_op_t *ops)
-{
-    char *error = NULL;
-
-    if (b->batch == NULL) {
-        require_wal(wal_append_batch(&s->wal, ops, BATCH_OPS));
-        return;
-    }
-    b->clear(b->batch);
-    for (const wal_op_t *op = ops; op < ops + BATCH_OPS; op++) {
-        b->put(b->batch, op->key, op->key_size, op->value, op->value_size);
-    }
-    b->write(s->db, s->write_options, b->batch, &error);
-    require(error == NULL, error);
-}
-
-/* The same keys and values as in write_main. */
-static void *write_batches_main(void *arg)
-{
-    struct writer *w = arg;
-    char keys[BATCH_OPS][KEY_SIZE], values[BATCH_OPS][VALUE_BYTES + 1];
-    wal_op_t ops[BATCH_OPS];
-    struct write_batch b = {0};
-
-    if (w->store->library != NULL) {
-        open_batch(w->store, &b);
-    }
-    while (now_s() < w->until_s) {
-        for (unsigned i = 0; i < BATCH_OPS; i++) {
-            int size = snprintf(keys[i], KEY_SIZE, "key:%08u",
-                                (unsigned)rand_r(&w->seed) % RATE_KEYS);
-
-            (void)snprintf(values[i], sizeof *values, "%0*" PRIu64, VALUE_BYTES,
-                           w->n_appends++);
-            ops[i] = (wal_op_t){WAL_OP_SET, keys[i], (size_t)size, values[i],
-                                VALUE_BYTES};
-        }
-        append_batch(w->store, &b, ops);
-    }
-    if (b.batch != NULL) {
-        b.destroy(b.batch);
-    }
-    return NULL;
-}
-
-static void measure_rate(struct store *s, unsigned n_threads, unsigned ms)
-{
-    struct writer writers[THREADS_MAX];
-    double began = now_s();
-    persist_stats_t stats;
-    uint64_t n = 0;
-
-    require(n_threads <= THREADS_MAX, "too many threads");
-    for (unsigned i = 0; i < n_threads; i++) {
-        struct writer *w = &writers[i];
-
-        *w = (struct writer){
-            .store = s, .until_s = began + ms / 1e3, .seed = i + 1};
-        require(pthread_create(&w->thread, NULL,
-                               s->batches ? write_batches_main : write_main,
-                               w) == 0,
-                "cannot start a thread");
+    for (struct writer *w = writers; w < writers + n_threads; w++) {
+        store_require(pthread_create(&w->thread, NULL, overwrite_main, w) == 0,
+                      "cannot start a thread");
     }
     for (unsigned i = 0; i < n_threads; i++) {
         pthread_join(writers[i].thread, NULL);
-        n += writers[i].n_appends;
-    }
-    printf("{\"rate\": %.0f", (double)n / (now_s() - began));
-    if (s->library == NULL) {
-        require_wal(wal_get_stats(&s->wal, &stats));
-        printf(", \"appends_per_write\": %.2f",
-               stats.batch_entries.mean * (s->batches ? BATCH_OPS : 1));
-    }
-    puts("}");
-}
-
-/* ---- compaction -----------------------------------------------------------*/
-
-/* Half of the value is random letters, and half is the same for all keys. */
-static void make_value(unsigned number, unsigned round, char *value)
-{
-    unsigned seed = number * 1009 + round;
-
-    memset(value, '.', VALUE_BYTES);
-    value[VALUE_BYTES] = '\0';
-    for (unsigned i = 0; i < VALUE_BYTES / 2; i++) {
-        value[i] = (char)('a' + rand_r(&seed) % 26);
     }
 }
 
-static int get_keys(void *engine, char ***keys, int *count)
+static void write_keys(struct writer *w, unsigned n_keys, bool deletes)
 {
-    const struct store *s = engine;
-
-    *count = (int)s->n_keys;
-    *keys = (char **)calloc(s->n_keys, sizeof **keys);
-    require(*keys != NULL, "out of memory");
-    for (unsigned i = 0; i < s->n_keys; i++) {
-        require(asprintf(&(*keys)[i], "key:%08u", i) > 0, "out of memory");
-    }
-    return 0;
-}
-
-static int get_value(void *engine, const char *key, char **value)
-{
-    const struct store *s = engine;
-
-    *value = malloc(VALUE_BYTES + 1);
-    require(*value != NULL, "out of memory");
-    make_value((unsigned)strtoul(key + strlen("key:"), NULL, 10), s->last_round,
-               *value);
-    return 0;
-}
-
-/* getrusage would include the memory of the parent before exec. */
-static unsigned long peak_kib(void)
-{
-    FILE *status = fopen("/proc/self/status", "r");
-    char line[256];
-    unsigned long kib = 0;
-
-    require(status != NULL, "cannot open /proc/self/status");
-    while (kib == 0 && fgets(line, sizeof line, status) != NULL) {
-        if (strncmp(line, "VmHWM:", strlen("VmHWM:")) == 0) {
-            kib = strtoul(line + strlen("VmHWM:"), NULL, 10);
+    for (unsigned i = 0; i < n_keys; i++) {
+        if (!deletes || i % 10 != 0) {
+            put(w, i, deletes);
         }
     }
-    (void)fclose(status);
-    return kib;
+    for (unsigned i = 0; !deletes && i < 2 * n_keys; i++) {
+        put(w, (i / 2 + draw(w, n_keys / WINDOW_SHARE)) % n_keys, false);
+    }
+    if (owes_commit(w)) {
+        store->commit();
+    }
 }
 
-/* The library releases segments in the background. */
-static void await_release(struct store *s)
+/* Wait until the threads of the store have finished their work. */
+static void rest(void)
 {
-    wal_file_info_t file;
-    size_t n_files = SIZE_MAX;
+    double began = seconds(CLOCK_MONOTONIC), now = began, busy = began;
 
-    for (unsigned ms = 0; n_files > 1; ms++) {
-        require(ms < RELEASE_MS_MAX, "the log was not released");
-        (void)usleep(1000);
-        require_wal(wal_list_files(&s->wal, &file, 1, &n_files));
+    while (now - busy < store->idle_s) {
+        double cpu = seconds(CLOCK_PROCESS_CPUTIME_ID);
+
+        store_require(now - began < REST_S_MAX, "the store stays busy");
+        (void)usleep(REST_STEP_US);
+        now = seconds(CLOCK_MONOTONIC);
+        cpu = seconds(CLOCK_PROCESS_CPUTIME_ID) - cpu;
+        busy = cpu * 1e6 > REST_STEP_US / 100.0 * BUSY_PERCENT ? now : busy;
     }
 }
 
-static void measure_compaction(struct store *s, unsigned n_keys,
-                               unsigned n_rounds)
-{
-    void (*compact)(void *db, const char *first, size_t first_size,
-                    const char *last, size_t last_size);
-    char value[VALUE_BYTES + 1];
-
-    s->n_keys = n_keys;
-    s->last_round = n_rounds - 1;
-    for (unsigned round = 0; round < n_rounds; round++) {
-        for (unsigned i = 0; i < n_keys; i++) {
-            make_value(i, round, value);
-            append(s, i, value);
-        }
-    }
-    if (s->library == NULL) {
-        require_wal(wal_compact_logs(&s->wal, s, get_keys, get_value));
-        await_release(s);
-    } else {
-        find(s, "compact_range", (void *)&compact);
-        compact(s->db, NULL, 0, NULL, 0);
-    }
-    printf("{\"appended\": %" PRIu64 ", \"peak_kib\": %lu}\n",
-           (uint64_t)n_keys * n_rounds *
-               (sizeof "key:00000000" - 1 + VALUE_BYTES),
-           peak_kib());
-}
-
-static unsigned positive(const char *text)
+static unsigned positive(const char *text, unsigned max)
 {
     char *end;
     unsigned long n = strtoul(text, &end, 10);
 
-    require(*end == '\0' && n > 0 && n < 100000000,
-            "a number must be from 1 to 99999999");
+    store_require(*end == '\0' && n > 0 && n <= max,
+                  "a number is out of range");
     return (unsigned)n;
 }
 
 int main(int argc, char **argv)
 {
-    const char *load = argc == 6 ? argv[3] : "";
-    bool batches = strcmp(load, "batches") == 0;
-    bool sync = batches || strcmp(load, "synced") == 0;
-    bool compacts = strcmp(load, "compact") == 0;
-    struct store s = {.batches = batches};
+    const char *load = argc >= 5 ? argv[3] : "";
+    bool deletes = strcmp(load, "delete") == 0;
+    bool rests = deletes || strcmp(load, "load") == 0;
+    enum store_mode mode = strcmp(load, "synced") == 0    ? STORE_SYNCED
+                           : strcmp(load, "batches") == 0 ? STORE_BATCHES
+                                                          : STORE_BULK;
+    static struct writer writers[THREADS_MAX];
+    double began, took, cpu, longest = 0, n_puts = 0;
+    unsigned n, n_threads;
 
-    require(sync || compacts || strcmp(load, "unsynced") == 0,
-            "usage: STORE DIR synced|unsynced|batches THREADS MILLISECONDS, or "
-            "STORE "
-            "DIR compact KEYS ROUNDS");
-    s.name = argv[1];
-    open_store(&s, argv[2], sync);
-    (compacts ? measure_compaction : measure_rate)(&s, positive(argv[4]),
-                                                   positive(argv[5]));
-    close_store(&s);
+    store_require((mode != STORE_BULK || rests || strcmp(load, "bulk") == 0) &&
+                      argc == (mode == STORE_SYNCED ? 6 : 5),
+                  "usage: STORE DIR synced MS THREADS | batches MS | bulk MS | "
+                  "load KEYS | delete KEYS");
+    n = positive(argv[4], 100000000);
+    n_threads = argc == 6 ? positive(argv[5], THREADS_MAX) : 1;
+    n_in_commit = mode == STORE_BULK      ? BULK_OPS
+                  : mode == STORE_BATCHES ? STORE_BATCH_OPS
+                                          : 0;
+    for (size_t i = 0; i < N_LETTERS; i++) {
+        letters[i] = (char)('a' + draw(writers, 26));
+    }
+    store = store_find(argv[1]);
+    store->open(store->name, argv[2], mode);
+    cpu = seconds(CLOCK_PROCESS_CPUTIME_ID);
+    began = seconds(CLOCK_MONOTONIC);
+    until_s = began + n / 1e3;
+    for (unsigned i = 0; i < n_threads; i++) {
+        writers[i].seed = i + 1;
+        writers[i].last_s = began;
+    }
+    rests ? write_keys(writers, n, deletes) : overwrite(writers, n_threads);
+    took = seconds(CLOCK_MONOTONIC) - began;
+    if (rests) {
+        rest();
+    }
+    store->close();
+    for (const struct writer *w = writers; w < writers + n_threads; w++) {
+        n_puts += (double)w->n_puts;
+        longest = w->longest_s > longest ? w->longest_s : longest;
+    }
+    printf("{\"rate\": %.0f, \"longest_ms\": %.3f, \"cpu_s\": %.3f}\n",
+           n_puts / took, longest * 1e3,
+           seconds(CLOCK_PROCESS_CPUTIME_ID) - cpu);
     return 0;
 }
