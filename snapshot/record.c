@@ -68,7 +68,7 @@ size_t snapshot_record_size(const struct snapshot_record *record)
            record->key.size + 1 + record->value.size + 1;
 }
 
-static void put_number(struct byte_writer *w, uint64_t v)
+static inline void put_number(struct byte_writer *w, uint64_t v)
 {
     size_t n = number_size(v);
     uint8_t *p = byte_put_space(w, n);
@@ -108,22 +108,22 @@ void snapshot_record_encode(struct byte_writer *w,
 
 /* Read a number of at most max that ends with `end`; anything else fails the
  * reader. */
-static uint64_t get_number(struct byte_reader *r, uint64_t max, uint8_t end)
+static inline uint64_t get_number(struct byte_reader *r, uint64_t max,
+                                  uint8_t end)
 {
+    const uint8_t *at = r->at;
+    size_t left = byte_left(r);
     uint64_t v = 0;
 
-    for (unsigned n = 0; n <= 20; n++) {
-        uint8_t c = byte_get_u8(r);
-        uint64_t digit = (uint64_t)c - '0';
+    for (size_t n = 0; n < left; n++) {
+        uint64_t digit = (uint64_t)at[n] - '0';
 
-        if (r->failed) {
-            return 0;
-        }
-        if (c == end && n > 0) {
+        if (at[n] == end && n > 0) {
+            r->at = at + n + 1;
             return v;
         }
-        if (c < '0' || c > '9' || (n == 1 && v == 0) ||
-            v > (max - digit) / 10 || digit > max) {
+        if (digit > 9 || (n == 1 && v == 0) || v > max / 10 ||
+            (v == max / 10 && digit > max % 10)) {
             break;
         }
         v = v * 10 + digit;
