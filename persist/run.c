@@ -6,6 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "util/file.h"
+
 enum {
     CHUNK_SIZE = 1024 * 1024,
     RECORD_OVERHEAD = 80, /* in a file */
@@ -46,7 +48,7 @@ void run_close(struct run *r)
         r->chunks = chunk->next;
         free(chunk);
     }
-    free(r->slots);
+    file_buffer_free(r->slots, r->n_slots * sizeof *r->slots);
 }
 
 static struct bytes key_of(const struct run_item *item)
@@ -100,17 +102,19 @@ static int grow(struct run *r)
     struct run old = *r;
 
     r->n_slots = old.n_slots == 0 ? SLOTS_MIN : 2 * old.n_slots;
-    r->slots = calloc(r->n_slots, sizeof *r->slots);
+    /* Lookups are random, so they gain from the large pages of this buffer. */
+    r->slots = file_buffer_new(r->n_slots * sizeof *r->slots);
     if (r->slots == NULL) {
         *r = old;
         return ERR_NOMEM;
     }
+    memset(r->slots, 0, r->n_slots * sizeof *r->slots);
     for (size_t i = 0; i < old.n_slots; i++) {
         if (old.slots[i].item != NULL) {
             *find(r, old.slots[i].word, NULL) = old.slots[i];
         }
     }
-    free(old.slots);
+    file_buffer_free(old.slots, old.n_slots * sizeof *old.slots);
     return 0;
 }
 
