@@ -11,8 +11,6 @@
 #include "raftlog/identity.h"
 
 enum {
-    /* Other threads can take the space that an append has made. */
-    SPACE_TRIES = 4,
     /* A compaction holds a complete batch in memory. */
     BATCH_OPS_MAX = 1000000,
     BATCH_BYTES_MAX = 256 * 1024 * 1024
@@ -88,18 +86,41 @@ static int check_batch(const wal_op_t *ops, size_t n, size_t *size,
                          (unsigned long long)data_bytes, BATCH_BYTES_MAX);
 }
 
-static int raise_identity(const char *dir, struct err_info *info)
-{
-    struct identity *id = malloc(sizeof *id);
-    int rv = id == NULL ? err_set(info, ERR_NOMEM, "out of memory")
-                        : identity_read(dir, id, info);
+struct raising {
+    const char *dir;
+    struct err_info *info;
+    int rv;
+};
 
-    if (rv == 0) {
+static void *raise_main(void *raising)
+{
+    struct raising *r = raising;
+    struct identity *id = malloc(sizeof *id);
+
+    r->rv = id == NULL ? err_set(r->info, ERR_NOMEM, "out of memory")
+                       : identity_read(r->dir, id, r->info);
+    if (r->rv == 0) {
         id->has_batches = true;
-        rv = identity_write(dir, id, info);
+        r->rv = identity_write(r->dir, id, r->info);
     }
     free(id);
-    return rv;
+    return NULL;
+}
+
+/* In a thread, because the paths need more stack than a caller may have. */
+static int raise_identity(struct wal_private *w, struct err_info *info)
+{
+    struct raising r = {w->dir, info, 0};
+    pthread_t thread;
+
+    if (!w->environment.threads) {
+        (void)raise_main(&r);
+    } else if (service_thread(&thread, raise_main, &r, info) == 0) {
+        pthread_join(thread, NULL);
+    } else {
+        return ERR_NOMEM;
+    }
+    return r.rv;
 }
 
 static int allow_batches(struct wal_private *w, struct err_info *info)
@@ -109,7 +130,7 @@ static int allow_batches(struct wal_private *w, struct err_info *info)
     pthread_mutex_lock(&w->identity_lock);
     if (!w->has_batches) {
         rv = commit_failure(w, info);
-        rv = rv == 0 ? raise_identity(w->dir, info) : rv;
+        rv = rv == 0 ? raise_identity(w, info) : rv;
         w->has_batches = rv == 0;
     }
     pthread_mutex_unlock(&w->identity_lock);
@@ -119,15 +140,16 @@ static int allow_batches(struct wal_private *w, struct err_info *info)
 static int append(struct wal_private *w, const struct entry *e,
                   struct err_info *info)
 {
-    int n_tries = 0;
+    struct space_wait wait = {0, 0, 0};
     int rv;
 
-    compact_catch_up(w);
+    if (!__atomic_load_n(&w->compact_running, __ATOMIC_RELAXED)) {
+        compact_space_give_up(w);
+    }
     do {
         rv = e->kind == ENTRY_BATCH ? allow_batches(w, info) : 0;
         rv = rv == 0 ? commit_append(w, e, info) : rv;
-    } while (rv == ERR_NOSPACE && n_tries++ < SPACE_TRIES &&
-             compact_make_space(w));
+    } while (rv == ERR_NOSPACE && compact_await_space(w, &wait));
     return rv;
 }
 

@@ -18,9 +18,8 @@
  * or until a segment file has been prepared.
  *
  * Full disk: an append is accepted only if existing files can hold the entry,
- * so an accepted entry becomes durable on a full disk too. A value that is too
- * large for a segment gets its own file, which is created after the entry was
- * accepted; if that fails for STUCK_MS, the handle fails. */
+ * so an accepted entry becomes durable on a full disk too. An entry that is too
+ * large for a segment first waits for a file of its own. */
 #include "persist/compact.h"
 
 #include <inttypes.h>
@@ -31,7 +30,7 @@
 enum {
     NS_PER_MS = 1000000,
     CHUNK_BYTES = 64 * 1024,
-    LARGE_SPARE_BYTES = 1024 * 1024,
+    FILE_TRIES = 3, /* the creation of a file can be canceled */
     WAIT_MS = 100,
     STUCK_MS = 5000,
     GROUP_WAIT_US_MAX = 1000,
@@ -198,16 +197,29 @@ static bool has_space(struct wal_private *w, size_t size)
            (uint64_t)size + RAFTLOG_ENTRY_OVERHEAD;
 }
 
-/* Check that the disk has space for a segment with only this entry. */
-static int check_large(struct wal_private *w, size_t size)
+/* No file holds the entry, and no job will provide one. Request a file, at once
+ * even after a failure, because space may have been freed. Returns false if the
+ * append must be refused. */
+static bool request_file(struct wal_private *w, size_t size, unsigned n_before)
 {
     uint64_t free_bytes = 0;
-    int rv = file_free_bytes(w->dir, &free_bytes);
 
-    return rv == 0 && (free_bytes < (uint64_t)size + LARGE_SPARE_BYTES ||
-                       !compact_space_admits(w, size))
-               ? ERR_NOSPACE
-               : rv;
+    if (raftlog_fits_segment(w->log, size)) {
+        if (n_before == 0 && file_free_bytes(w->dir, &free_bytes) == 0 &&
+            free_bytes >= raftlog_usage(w->log).segment_bytes) {
+            raftlog_retry_file(w->log);
+        }
+        return w->service.n_open > 0 || space_error(w) == 0;
+    }
+    if (n_before >= FILE_TRIES) { /* the free space does not show the limit */
+        w->commit.refused_bytes = size;
+        return false;
+    }
+    if (!compact_space_admits(w, size)) {
+        return false;
+    }
+    raftlog_request_file(w->log, size);
+    return true;
 }
 
 void commit_use_spares(struct commit *c)
@@ -249,25 +261,27 @@ static int wait_for_space(struct wal_private *w, size_t size)
     bool fits = raftlog_fits_segment(w->log, size);
     bool is_large = !fits || size > WAL_PENDING_BYTES_MAX;
     unsigned turn = c->large_turn;
+    unsigned n_requests = 0;
+    uint64_t last = 0;
     int rv = 0;
 
     c->n_large += is_large;
     while (rv == 0) {
         if (is_large || c->n_large == 0 || turn != c->large_turn) {
-            if (has_space(w, size)) {
+            if (has_space(w, size) ||
+                (!fits && raftlog_has_file(w->log, size))) {
                 break;
             }
             raftlog_tick(w->log);
-            /* A job in progress may still use disk space, or provide a file. */
-            if (raftlog_pending_bytes(w->log) == 0 && w->service.n_open == 0) {
-                if (!fits) {
-                    rv = check_large(w, size);
-                    break;
-                }
-                rv = space_error(w);
-                if (rv != 0) {
-                    break;
-                }
+            /* Another thread may have taken the requested file. */
+            n_requests = last == raftlog_last_index(w->log) ? n_requests : 0;
+            last = raftlog_last_index(w->log);
+            /* A write or a job may still release a file, or provide one. */
+            if (raftlog_durable_index(w->log) == last &&
+                !raftlog_is_writing(w->log) && w->service.n_open == 0 &&
+                !request_file(w, size, n_requests++)) {
+                rv = space_error(w) != 0 ? space_error(w) : ERR_NOSPACE;
+                break;
             }
         }
         if (!raftlog_is_writing(w->log)) {
@@ -277,6 +291,7 @@ static int wait_for_space(struct wal_private *w, size_t size)
         rv = commit_failure(w, NULL);
     }
     if (is_large) {
+        raftlog_request_file(w->log, 0);
         c->n_large--;
         c->large_turn++;
         pthread_cond_broadcast(&c->progress);
@@ -449,6 +464,7 @@ int commit_append(struct wal_private *w, const struct entry *e,
 
     pthread_mutex_lock(&w->lock);
     c->n_appending++;
+    pace_append(w, entry_size(e));
     is_sample = waits || w->counters.n_appends % SAMPLE == 0;
     started = is_sample ? wal_now_ns(w) : 0;
     if (waits && c->group.n_expected > 1 && entry_size(e) <= CHUNK_BYTES / 4) {

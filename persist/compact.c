@@ -27,7 +27,8 @@ enum {
 
 void compact_init(struct compaction *c)
 {
-    static const struct compact_limits limits = {16 * 1024 * 1024, 1000};
+    static const struct compact_limits limits = {16 * 1024 * 1024, 1000,
+                                                 64 * 1024 * 1024};
 
     c->limits = limits;
     pthread_mutex_init(&c->lock, NULL);
@@ -352,33 +353,15 @@ int compact_merge(struct wal_private *w, unsigned first,
     return compact_finish(w, m.writer, throttle, info);
 }
 
-/* Whether a large merge can wait until the log of earlier processes is
- * compacted, so that no append waits for it. A short process never gets that
- * far, so the files must not become too many or too large. */
-static bool postpones_merge(const struct throttle *throttle, unsigned first)
-{
-    const struct wal_private *w = throttle->w;
-    const struct compaction *c = &w->compaction;
-
-    return (throttle->is_in_append ||
-            (throttle->limited &&
-             compact_chain_to(w) < w->estimate.opened_seq)) &&
-           merge_bytes(c, first) > 2 * c->limits.memory_bytes &&
-           !compact_space_is_in_use(w) &&
-           c->chain.n_files < SNAPSHOT_FILES_MAX / 2 &&
-           snapshot_chain_bytes(&c->chain, 0) / 3 < live_bytes(&c->live);
-}
-
 /* Merge files if that is due. A lack of disk space is an error only when the
  * chain is full. */
 static int merge_if_due(struct wal_private *w, struct throttle *throttle,
                         struct err_info *info)
 {
     unsigned first = merge_first(w);
-    int rv =
-        first < w->compaction.chain.n_files && !postpones_merge(throttle, first)
-            ? compact_merge(w, first, throttle, info)
-            : 0;
+    int rv = first < w->compaction.chain.n_files
+                 ? compact_merge(w, first, throttle, info)
+                 : 0;
 
     return rv == ERR_NOSPACE && w->compaction.chain.n_files < SNAPSHOT_FILES_MAX
                ? 0
@@ -397,9 +380,6 @@ int compact_range(struct wal_private *w, uint64_t to, struct throttle *throttle,
     while (rv == 0 && compact_chain_to(w) < to) {
         rv = step(w, to, throttle, info);
         rv = rv == 0 ? merge_if_due(w, throttle, info) : rv;
-        if (rv == 0 && throttle->is_in_append && compact_chain_to(w) < to) {
-            rv = ERR_STOPPED;
-        }
     }
     return rv;
 }
@@ -407,8 +387,8 @@ int compact_range(struct wal_private *w, uint64_t to, struct throttle *throttle,
 /* ---- releasing log segments -----------------------------------------------*/
 
 /* Return the last entry that the log may release. A full disk overrides the
- * options: then one segment at a time is released, or as many as the compaction
- * needs of a small disk. */
+ * options: then one segment at a time is released, or as many as a large entry
+ * or the compaction on a small disk needs. */
 static uint64_t release_point(struct wal_private *w, uint64_t covered)
 {
     uint64_t seconds = wal_option_get(w, WAL_OPTION_RETAIN_SECONDS);
@@ -428,7 +408,7 @@ static uint64_t release_point(struct wal_private *w, uint64_t covered)
         through = old < through ? old : through;
     }
     raftlog_get_stats(w->log, &log);
-    if (log.no_space && oldest <= covered) {
+    if ((log.no_space || compact_space_lacks_file(w)) && oldest <= covered) {
         uint64_t needed =
             raftlog_release_point_to_free(w->log, compact_space_lacking(w));
         through = number_max(through, number_min(needed, covered));

@@ -11,12 +11,11 @@
 void compact_init(struct compaction *c);
 void compact_close(struct compaction *c);
 
-/* Throttle of a compaction. If limited, throttle_spend sleeps to stay within
- * the shares of disk and processor. */
+/* Throttle of a compaction (pace.c). If limited, throttle_spend sleeps to stay
+ * within the shares of disk and processor. */
 struct throttle {
     struct wal_private *w;
     bool limited;
-    bool is_in_append;  /* compact_range writes only one run */
     uint64_t bytes;     /* accounted for so far */
     uint64_t unchecked; /* since the last check of the limits */
     uint64_t start_ns;
@@ -67,9 +66,12 @@ uint64_t compact_space_free(struct wal_private *w);
  * and then fail with ERR_NOSPACE. */
 int compact_space_take_for_merge(struct wal_private *w, uint64_t bytes,
                                  struct err_info *info);
-/* Whether an entry may get a segment of this size for itself, without taking
- * the reserve from a pending compaction. The caller holds only `lock`. */
-bool compact_space_admits(const struct wal_private *w, uint64_t bytes);
+/* Whether the disk has space for a segment with this large entry, without
+ * taking the reserve from a pending compaction. If not, the next release makes
+ * that space. The caller holds only `lock`. */
+bool compact_space_admits(struct wal_private *w, uint64_t entry_bytes);
+/* Whether that space is still lacking. The caller holds `lock`. */
+bool compact_space_lacks_file(const struct wal_private *w);
 /* Whether the log leaves space free, in place of a filled reserve. */
 bool compact_space_is_in_use(const struct wal_private *w);
 /* Whether the log is near the space that it leaves free. The caller holds only
@@ -85,7 +87,8 @@ void compact_space_give_up(struct wal_private *w);
 /* Set the space that the log leaves free, which depends on the retention
  * options and the data. The caller holds `lock`. */
 void compact_space_limit_log(struct wal_private *w);
-/* Return how much of that space a small disk lacks. The caller holds `lock`. */
+/* Return how much space a small disk or a refused entry lacks. The caller holds
+ * `lock`. */
 uint64_t compact_space_lacking(const struct wal_private *w);
 /* Let the log take most of a small disk, until the next step of a compaction.
  * Returns false on any other disk. The caller holds no lock. */
@@ -109,5 +112,29 @@ bool compact_is_due(struct wal_private *w);
 /* Compact all entries appended so far. Takes compaction.lock; the caller holds
  * no lock. */
 int compact_now(struct wal_private *w, bool limited, struct err_info *info);
+/* After an append has found no space, wait for the thread to make some. Returns
+ * whether to try again. `wait` begins as zeroes. The caller holds no lock. */
+struct space_wait {
+    unsigned n_tries, n_vain;
+    uint64_t until_ns;
+};
+bool compact_await_space(struct wal_private *w, struct space_wait *wait);
+
+/* The caller of all functions below holds `lock`.
+ *
+ * Whether the thread is on, and no API call excludes it. */
+bool compact_can_run(const struct wal_private *w);
+/* Whether an automatic compaction must end early. */
+bool compact_must_end(const struct wal_private *w);
+/* Let the thread begin its next pass without a pause. */
+void compact_wake(struct wal_private *w);
+/* Sleep briefly, without `lock`. Returns false once until_ns has come. */
+bool compact_wait(struct wal_private *w, uint64_t until_ns);
+
+/* ---- pace.c ---- */
+/* Whether the log is so long that the compaction must not pause. */
+bool pace_is_behind(const struct wal_private *w);
+/* Delay an append while the log is too long; that releases `lock`. */
+void pace_append(struct wal_private *w, size_t bytes);
 
 #endif

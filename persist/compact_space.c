@@ -29,7 +29,8 @@ enum {
     USEFUL_BYTES = 4 * MARGIN_BYTES,
     /* On a full disk, even an idle log still accepts up to 4 MiB of data. */
     RESERVE_BYTES_MIN = 8 * 1024 * 1024,
-    LAST_BYTES = 2 * 1024 * 1024, /* of a small disk; they are never lent */
+    LAST_BYTES = 2 * 1024 * 1024,    /* of a small disk; they are never lent */
+    LARGE_SPARE_BYTES = 1024 * 1024, /* beside the file of a large entry */
     PROBE_PAUSE_S_MAX = 64,
     PLENTY = 4 /* the reserve grows by at most this part of the free space */
 };
@@ -120,11 +121,44 @@ void compact_space_limit_log(struct wal_private *w)
     }
 }
 
+/* Return how much the disk lacks for the file of a large entry. */
+static uint64_t lacking_for(const struct wal_private *w, uint64_t entry_bytes)
+{
+    struct raftlog_usage log = raftlog_usage(w->log);
+    uint64_t left =
+        compact_space_is_in_use(w) && log.n_segments >= 2 ? left_bytes(w) : 0;
+
+    return entry_bytes == 0
+               ? 0
+               : number_excess(number_max(entry_bytes, log.segment_bytes) +
+                                   number_max(left, LARGE_SPARE_BYTES),
+                               free_bytes(w));
+}
+
+bool compact_space_admits(struct wal_private *w, uint64_t entry_bytes)
+{
+    uint64_t lacking = lacking_for(w, entry_bytes);
+
+    /* Retained files stay if even all of them would not suffice. */
+    if (lacking > 0 && lacking <= raftlog_usage(w->log).file_bytes) {
+        w->commit.refused_bytes = entry_bytes;
+    }
+    return lacking == 0;
+}
+
+bool compact_space_lacks_file(const struct wal_private *w)
+{
+    return w->commit.refused_bytes > 0 &&
+           (state_of(w) == SPACE_QUOTA ||
+            lacking_for(w, w->commit.refused_bytes) > 0);
+}
+
 uint64_t compact_space_lacking(const struct wal_private *w)
 {
-    return state_of(w) == SPACE_SMALL_DISK
-               ? number_excess(left_bytes(w), free_bytes(w))
-               : 0;
+    return number_max(lacking_for(w, w->commit.refused_bytes),
+                      state_of(w) == SPACE_SMALL_DISK
+                          ? number_excess(left_bytes(w), free_bytes(w))
+                          : 0);
 }
 
 static void record(struct wal_private *w, uint64_t bytes,
@@ -188,12 +222,14 @@ static void assume_quota(struct wal_private *w)
 void compact_space_check_quota(struct wal_private *w)
 {
     struct raftlog_usage log;
+    uint64_t large;
 
     pthread_mutex_lock(&w->lock);
     log = raftlog_usage(w->log);
+    large = w->commit.refused_bytes;
     pthread_mutex_unlock(&w->lock);
-    if (log.is_full && state_of(w) == SPACE_NORMAL &&
-        free_bytes(w) >= 2 * log.segment_bytes + MARGIN_BYTES) {
+    if ((log.is_full || large > 0) && state_of(w) == SPACE_NORMAL &&
+        free_bytes(w) >= 2 * (log.segment_bytes + large) + MARGIN_BYTES) {
         assume_quota(w);
     }
 }
@@ -284,13 +320,6 @@ int compact_space_take_for_merge(struct wal_private *w, uint64_t bytes,
     int rv = compact_space_take(w, bytes, info);
 
     return compact_space_is_in_use(w) && bytes <= 2 * bytes_max(w) ? 0 : rv;
-}
-
-bool compact_space_admits(const struct wal_private *w, uint64_t bytes)
-{
-    return !compact_space_is_in_use(w) ||
-           raftlog_usage(w->log).n_segments < 2 ||
-           free_bytes(w) >= bytes + left_bytes(w);
 }
 
 static void resize(struct wal_private *w, uint64_t from, uint64_t to)

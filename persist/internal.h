@@ -6,6 +6,7 @@
  *   estimate.c      struct estimate   entries after the chain
  *   stats.c         struct counters   statistics
  *   compact*.c      struct compaction base and deltas, and when they are due
+ *   pace.c          struct pace       delays of appends
  *   snapshots.c     struct streams    the snapshot of the program
  *   visit.c         struct visit      calls during callbacks
  *
@@ -81,6 +82,7 @@ struct commit {
     size_t entry_bytes_max; /* largest entry since all were written */
     unsigned n_large;       /* large entries that wait for space in the log */
     unsigned large_turn;    /* number of them that have stopped waiting */
+    uint64_t refused_bytes; /* of a large entry that found no space */
     bool polling;           /* a thread is in raftlog_wait */
     unsigned n_waiting;     /* threads that wait for the polling one */
     pthread_cond_t progress;
@@ -157,6 +159,7 @@ struct counters {
 struct compact_limits {
     uint64_t memory_bytes; /* for a sorted run */
     uint64_t pause_ms;     /* between two compactions */
+    uint64_t burst_bytes;  /* the least limit of the log; see pace.c */
 };
 
 /* How space is kept for a compaction; see compact_space.c. Except in the first
@@ -174,21 +177,32 @@ struct compaction {
     struct compact_limits limits;
     struct live live;       /* at the end of the chain */
     struct live next_live;  /* with the file being written */
-    bool must_catch_up;     /* atomic; see compact_catch_up */
-    uint64_t opened_bytes;  /* of the log when must_catch_up was set */
     bool keeps_reserve;     /* see compact_space.c */
     uint64_t reserve_bytes; /* changed under both locks */
     enum space_state space; /* atomic; changed under both locks */
     uint64_t probe_ns;      /* with a quota, no reserve is created before */
     uint64_t probe_pause_s; /* the last such pause */
-    unsigned n_urgent;      /* atomic; threads that wait for the lock */
-    unsigned n_entering;    /* atomic; those of them in compact_enter */
-    bool has_caller;        /* atomic; from compact_enter to compact_leave */
-    pthread_cond_t wake;    /* used with wal_private.lock, as is stop */
+    /* The rest is guarded by wal_private.lock. */
+    pthread_cond_t wake;
+    unsigned n_urgent;   /* calls that wait for the compaction */
+    unsigned n_entering; /* those of them in compact_enter */
+    bool has_caller;     /* atomic; from compact_enter to compact_leave */
+    bool is_wanted;      /* the next pass is to begin now */
+    bool lacks_space;    /* the same for an append on a full disk */
+    bool is_idle;        /* the last pass has failed, or found nothing due */
+    uint64_t n_begun, n_ended; /* passes of the thread */
     bool stop;
-    uint64_t stop_ns; /* under `lock`; a close compacts until then; 0: open */
+    uint64_t stop_ns; /* a close compacts until then; 0: open */
     pthread_t thread;
     bool has_thread;
+};
+
+struct pace {
+    bool has_begun; /* this handle has had an append */
+    uint64_t unmeasured_bytes;
+    double byte_ns;    /* the delay of a byte, as last measured */
+    double owed_ns;    /* delays for which no append has waited yet */
+    uint64_t until_ns; /* the end of the last delay */
 };
 
 /* The snapshot handle that persist_init has attached to the log. */
@@ -236,6 +250,7 @@ struct wal_private {
     struct estimate estimate;
     struct counters counters;
     struct compaction compaction;
+    struct pace pace;
     struct streams streams;
     struct visit visit;
 };
@@ -316,8 +331,8 @@ void service_policy(const struct wal_private *w,
                     struct raftlog_sync_policy *out);
 int service_start(struct wal_private *w, struct err_info *info);
 /* Start a thread with all signals blocked. */
-int service_thread(pthread_t *thread, void *(*main)(void *),
-                   struct wal_private *w, struct err_info *info);
+int service_thread(pthread_t *thread, void *(*main)(void *), void *arg,
+                   struct err_info *info);
 /* Stop the thread that syncs by time. The job thread continues. */
 void service_stop(struct wal_private *w);
 /* Complete all jobs and stop the job thread. The log must be closed. */
@@ -391,11 +406,5 @@ int recover_replay(struct wal_private *w, recover_cb cb, void *ctx,
  * ends early if it is the work of earlier processes. */
 void compact_enter(struct wal_private *w);
 void compact_leave(struct wal_private *w);
-/* Before an append, do its share of the work that earlier processes have left,
- * or give it a small disk that nobody compacts. The caller holds no lock. */
-void compact_catch_up(struct wal_private *w);
-/* After an append has found no space, compact a log that is kept short. Returns
- * whether another attempt may succeed. The caller holds no lock. */
-bool compact_make_space(struct wal_private *w);
 
 #endif

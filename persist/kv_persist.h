@@ -95,7 +95,8 @@ int wal_destroy(wal_t *wal);
 
 /* Append one operation. value is required for SET and MOD, ignored for DEL.
  * errno: EINVAL; EMSGSIZE; ENOSPC, ENOMEM and EMFILE, nothing was appended and
- * later calls may succeed; EIO. */
+ * later calls may succeed; EIO. On a full disk, the call first waits up to 5 s
+ * for the automatic compaction. */
 int wal_append(wal_t *wal, uint8_t op, const char *key, const char *value);
 
 /* An operation whose key and value are any bytes. */
@@ -168,9 +169,9 @@ int wal_incremental_sync(wal_t *wal, void *engine);
 /* Start the automatic compaction: it runs when WAL_COMPACT_THRESHOLD entries
  * are not compacted and an estimated WAL_COMPACT_RATIO of them is superseded,
  * when the log exceeds WAL_OPTION_COMPACT_LOG_BYTES, when most of the compacted
- * data is deleted, and when the disk is full. If an earlier process has left a
- * compaction due, appends take part in it, and wal_destroy for up to 5 s. A
- * merge of the compacted files can make either call take longer.
+ * data is deleted, and when the disk is full. While the log is too long for the
+ * data or the disk, appends are slowed gradually. If an earlier process has
+ * left a compaction due, wal_destroy runs it for up to 5 s.
  * It reads the log only; get_all_keys is not called but must not be NULL. */
 int wal_start_compaction(wal_t *wal, void *engine,
                          int (*get_all_keys)(void *engine, char ***keys,
@@ -218,13 +219,15 @@ enum wal_option {
                                      which 16 MiB of entries reach too */
     WAL_OPTION_COMPACT_RATIO,     /* percent; default 30 */
     WAL_OPTION_COMPACT_LOG_BYTES, /* compact when the log exceeds this size
-                                     before compression; default 512 MiB, 0
-                                     disables */
+                                     before compression; default 512 MiB. 0
+                                     disables that, and only the disk bounds
+                                     the log. */
     WAL_OPTION_COMPACT_RATE,      /* bytes that the automatic compaction reads
                                      and writes per second; default 32 MiB, with
                                      at most 25% of a core; 0 removes both
-                                     limits. The default gives way while the log
-                                     exceeds WAL_OPTION_COMPACT_LOG_BYTES. */
+                                     limits. The default gives way to a long log.
+                                     Any other rate stays, and slows no
+                                     append. */
     WAL_OPTION_RETAIN_BYTES,      /* keep this size of compacted segment files;
                                      default 0 */
     WAL_OPTION_RETAIN_SECONDS,    /* keep segment files for this time after
@@ -336,7 +339,7 @@ typedef struct {
     persist_latency_t batch_entries; /* entries of one write */
     persist_latency_t compaction;
     uint64_t write_bytes; /* keys and values */
-    uint64_t stalls;      /* appends that waited for memory or a segment file */
+    uint64_t stalls;      /* waits of appends: memory, a file, the pace */
     double stall_ms;      /* their total time */
     uint64_t compact_read_bytes;    /* bytes of entries read by compactions */
     uint64_t compact_written_bytes; /* bytes of files written by them */

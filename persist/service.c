@@ -299,8 +299,8 @@ void service_close(struct service *s)
     pthread_cond_destroy(&s->wake);
 }
 
-int service_thread(pthread_t *thread, void *(*main)(void *),
-                   struct wal_private *w, struct err_info *info)
+int service_thread(pthread_t *thread, void *(*main)(void *), void *arg,
+                   struct err_info *info)
 {
     sigset_t all;
     sigset_t before;
@@ -308,7 +308,7 @@ int service_thread(pthread_t *thread, void *(*main)(void *),
 
     sigfillset(&all);
     pthread_sigmask(SIG_SETMASK, &all, &before);
-    rv = pthread_create(thread, NULL, main, w);
+    rv = pthread_create(thread, NULL, main, arg);
     pthread_sigmask(SIG_SETMASK, &before, NULL);
     return rv == 0 ? 0
                    : err_set(info, ERR_NOMEM, "cannot start a thread: %s",

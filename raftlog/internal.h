@@ -204,6 +204,7 @@ struct raftlog {
     struct prepare_job *preparing; /* NULL: none */
     bool rotating, releasing, shrinking;
     bool no_space;
+    uint64_t requested_bytes; /* of the file of raftlog_request_file */
     struct sizing sizing;
     struct budget budget;                 /* set by sizing.c */
     uint64_t prepare_at_ms, rotate_at_ms; /* time of the next attempt */

@@ -296,6 +296,7 @@ struct raftlog_usage {
     uint64_t used_bytes; /* of these: the segments */
     uint64_t job_bytes;  /* of these: being created, moved or deleted */
     uint64_t segment_bytes, segment_bytes_min, segment_bytes_max;
+    uint64_t limit_bytes; /* the most that all files may take */
     uint64_t n_segments;
     uint64_t n_refusals; /* as in raftlog_stats */
     bool is_full;        /* no segment could be created */
@@ -319,8 +320,15 @@ bool raftlog_is_shrinking(const struct raftlog *log);
 enum { RAFTLOG_ENTRY_OVERHEAD = 16 };
 uint64_t raftlog_free_bytes(const struct raftlog *log, size_t entry_bytes_max);
 /* Whether an entry of this size fits an empty segment. If not, do not wait for
- * raftlog_free_bytes: append it alone, and the log creates a larger file. */
+ * raftlog_free_bytes, but for raftlog_has_file. */
 bool raftlog_fits_segment(const struct raftlog *log, size_t entry_bytes);
+/* Whether all entries are written, and an existing file holds this one. */
+bool raftlog_has_file(const struct raftlog *log, size_t entry_bytes);
+/* Start to create such a file, unless a job is in progress. The file is kept
+ * until the next call; 0 only ends that. */
+void raftlog_request_file(struct raftlog *log, size_t entry_bytes);
+/* Measure the disk, and retry the creation of a segment without a pause. */
+void raftlog_retry_file(struct raftlog *log);
 
 /* Wait until raftlog_poll has something to do, for owners without a loop. May
  * run during other calls. Errors: ERR_AGAIN after timeout_ms. */

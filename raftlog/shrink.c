@@ -128,7 +128,10 @@ void shrink_pool(struct raftlog *log, uint64_t needed_bytes)
     size_t i = find_surplus(log, needed_bytes);
 
     /* Pending entries were promised the space of the pool. */
-    if (i < log->n_pool && !log->shrinking && !log->stopped && !log->closing &&
+    if (i < log->n_pool &&
+        (log->requested_bytes == 0 ||
+         log->pool[i].bytes < log->requested_bytes) &&
+        !log->shrinking && !log->stopped && !log->closing &&
         (needed_bytes > 0 ||
          log->commit.unframed_bytes <= space_left(log) / 2)) {
         shrink_start(log, i);

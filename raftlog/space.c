@@ -441,6 +441,46 @@ void space_rotate(struct raftlog *log, uint64_t frame_bytes)
     job_start(log, &r->job);
 }
 
+/* ---- files on request -----------------------------------------------------*/
+
+/* The space for one entry, after frames without entries that can precede it. */
+static uint64_t entry_space(const struct raftlog *log, size_t entry_bytes)
+{
+    return frame_size(entry_bytes + RAFTLOG_ENTRY_OVERHEAD, log->align) +
+           4 * log->align;
+}
+
+static uint64_t entry_file_bytes(const struct raftlog *log, size_t entry_bytes)
+{
+    return entry_space(log, entry_bytes) +
+           (1 + SPACE_RESERVED_BLOCKS) * log->align;
+}
+
+bool raftlog_has_file(const struct raftlog *log, size_t entry_bytes)
+{
+    return raftlog_pending_bytes(log) == 0 && !log->rotating &&
+           (space_left(log) >= entry_space(log, entry_bytes) ||
+            pool_find(log, entry_file_bytes(log, entry_bytes)) < log->n_pool);
+}
+
+void raftlog_request_file(struct raftlog *log, size_t entry_bytes)
+{
+    uint64_t need = entry_bytes > 0 ? entry_file_bytes(log, entry_bytes) : 0;
+
+    log->requested_bytes = need;
+    if (need > 0) {
+        log->prepare_at_ms = 0;
+        prepare_start(log, need, file_bytes_for(log, need));
+    }
+}
+
+void raftlog_retry_file(struct raftlog *log)
+{
+    log->prepare_at_ms = 0;
+    sizing_job_done(log, 0); /* measures the disk */
+    space_maintain(log);
+}
+
 /* ---- release --------------------------------------------------------------*/
 
 struct release_job {

@@ -308,7 +308,7 @@ static void compact_on_full_disk(wal_t *wal)
     assert_int_equal(wal_force_sync(wal), 0);
     await_jobs(wal);
     small_disk_leave(&disk, 0);
-    /* The log can take the space briefly; see compact_due. */
+    /* The log can take the space briefly, while it tries to create a file. */
     for (int i = 0; i < 50 && rv == ERR_NOSPACE; i++) {
         usleep(20000);
         rv = compact_now(wal->wal_private, false, &info);
@@ -568,7 +568,8 @@ static void overwrite_on_volume(unsigned mib, bool is_quota)
     for (unsigned life = 0; life < 2; life++) {
         open_data(&wal);
         /* Otherwise the log could take a third file before the next call. */
-        assert_true(is_quota || compact_space_is_in_use(wal.wal_private));
+        assert_true(is_quota || mib > 64 ||
+                    compact_space_is_in_use(wal.wal_private));
         assert_int_equal(wal_start_compaction(&wal, NULL, no_keys), 0);
         for (unsigned i = 0; i < 60 * mib; i++) {
             for (int n = 0; append_random(&wal, i % DATA_KEYS) != 0; n++) {
@@ -594,7 +595,7 @@ static int volume_teardown(void **state)
     return 0;
 }
 
-static const unsigned volumes_mib[] = {60, 32, 13, 11, 6, 5, 4};
+static const unsigned volumes_mib[] = {70, 60, 32, 13, 11, 6, 5, 4};
 
 static void test_small_volume_accepts_every_append(void **state)
 {
@@ -703,9 +704,12 @@ static void *hold_lock(void *arg)
     struct compaction *c = &h->w->compaction;
     pthread_mutex_lock(&c->lock);
     __atomic_store_n(&h->has_lock, true, __ATOMIC_RELAXED);
-    while (!__atomic_load_n(&h->is_done, __ATOMIC_RELAXED) &&
-           __atomic_load_n(&c->n_urgent, __ATOMIC_RELAXED) == 0) {
+    for (unsigned n_urgent = 0;
+         !__atomic_load_n(&h->is_done, __ATOMIC_RELAXED) && n_urgent == 0;) {
         usleep(POLL_US);
+        pthread_mutex_lock(&h->w->lock);
+        n_urgent = c->n_urgent;
+        pthread_mutex_unlock(&h->w->lock);
     }
     pthread_mutex_unlock(&c->lock);
     return NULL;
@@ -760,6 +764,83 @@ static void test_hidden_quota_that_is_raised_gets_a_reserve(void **state)
     temp_dir_remove_path(temp_dir_path(&disk.dir, "data"));
 }
 
+/* ---- large values and batches ---- */
+
+/* Set one of two keys to random bytes, alone or as a batch of two halves. */
+static int append_large(wal_t *wal, unsigned i, size_t size, bool is_batch)
+{
+    static char value[3 * MIB + 1];
+    const char *key = i % 2 ? "odd" : "even";
+    const char *start = value + 3 * MIB - size;
+    wal_op_t ops[] = {{WAL_OP_SET, key, strlen(key), start, size / 2},
+                      {WAL_OP_SET, "rest", 4, start + size / 2, size / 2}};
+    for (unsigned k = value[0] ? 3 * MIB : 0, random = 1; k < 3 * MIB; k++) {
+        random = random * 1103515245 + 12345;
+        value[k] = (char)('!' + (random >> 16) % 90);
+    }
+    return is_batch ? wal_append_batch(wal, ops, 2)
+                    : wal_append(wal, WAL_OP_SET, key, start);
+}
+
+/* Free space alone does not show whether the file of the entry can be created:
+ * a segment may be larger than the entry, and a quota is hidden. */
+static void test_full_disk_append_of_any_size_is_only_refused(void **state)
+{
+    static const size_t sizes[] = {20000, 700000, 3 * MIB};
+    wal_t wal;
+    (void)state;
+    for (unsigned k = 0; k < 12; k++) {
+        size_t size = sizes[k % 3];
+        bool is_batch = k / 3 % 2;
+        unsigned n = 0;
+        open_data(&wal);
+        while (n < 8) {
+            assert_int_equal(append_large(&wal, n++, size, is_batch), 0);
+        }
+        assert_int_equal(wal_force_sync(&wal), 0);
+        await_jobs(&wal);
+        small_disk_leave(&disk, 2 * MIB);
+        __atomic_store_n(&hides_limit, k >= 6, __ATOMIC_RELAXED);
+        while (append_large(&wal, n, size, is_batch) == 0) {
+            assert_true(n++ < 10000);
+        }
+        assert_int_equal(errno, ENOSPC);
+        assert_int_equal(wal_force_sync(&wal), 0);
+        await_jobs(&wal);
+        (void)volume_teardown(NULL);
+        assert_int_equal(append_large(&wal, n++, size, is_batch), 0);
+        assert_int_equal(wal_destroy(&wal), 0);
+        open_data(&wal);
+        assert_int_equal(wal_last_seq(&wal), n);
+        wal_destroy(&wal);
+        temp_dir_remove_path(temp_dir_path(&disk.dir, "data"));
+    }
+}
+
+static void test_full_disk_overrides_retention_of_large_values(void **state)
+{
+    wal_t wal;
+    (void)state;
+    for (unsigned mib = 60; mib <= 100; mib += 40) { /* with a reserve too */
+        small_disk_leave(&disk, (uint64_t)mib * MIB);
+        open_data(&wal);
+        assert_int_equal(wal_set_option(&wal, WAL_OPTION_RETAIN_SECONDS, 3600),
+                         0);
+        assert_int_equal(wal_start_compaction(&wal, NULL, no_keys), 0);
+        for (unsigned i = 0; i < mib / 2; i++) {
+            for (int n = 0; append_large(&wal, i, 3 * MIB, false) != 0; n++) {
+                assert_int_equal(errno, ENOSPC);
+                assert_true(n < 100);
+                usleep(10000);
+            }
+        }
+        assert_true(first_seq(&wal) > 1);
+        assert_int_equal(wal_destroy(&wal), 0);
+        temp_dir_remove_path(temp_dir_path(&disk.dir, "data"));
+        small_disk_relieve(&disk);
+    }
+}
+
 #define volume_test(f) cmocka_unit_test_teardown(f, volume_teardown)
 #define reserve_test(f)                                                        \
     cmocka_unit_test_setup_teardown(f, reserve_setup, reserve_teardown)
@@ -792,6 +873,8 @@ int main(void)
         volume_test(test_small_volume_append_after_a_call_waits_for_space),
         volume_test(test_hidden_quota_does_not_stop_appends),
         volume_test(test_hidden_quota_that_is_raised_gets_a_reserve),
+        volume_test(test_full_disk_append_of_any_size_is_only_refused),
+        volume_test(test_full_disk_overrides_retention_of_large_values),
     };
     int rv;
     small_disk_open(&disk, 24);

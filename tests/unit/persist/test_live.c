@@ -214,16 +214,15 @@ static struct wal_private *open_briefly(struct fixture *x)
     return x->wal.wal_private;
 }
 
-static void test_live_first_append_runs_the_due_compaction(void **state)
+static void test_live_append_leaves_the_compaction_to_the_thread(void **state)
 {
     struct fixture *x = *state;
     uint64_t last = leave_due(x);
     open_briefly(x);
     fixture_recover(x);
     assert_int_equal(x->n_ops, last);
-    assert_int_equal(stats_of(&x->wal).compact_seq, 0);
     fixture_set(x, "a", "b");
-    assert_int_equal(stats_of(&x->wal).compact_seq, last);
+    assert_int_equal(stats_of(&x->wal).compact_seq, 0);
 }
 
 static void test_live_close_runs_the_due_compaction(void **state)
@@ -244,7 +243,7 @@ static void test_live_start_obeys_a_later_threshold(void **state)
     (void)leave_due(x);
     open_briefly(x);
     program_ok(wal_set_option(&x->wal, WAL_OPTION_COMPACT_THRESHOLD, 2000));
-    fixture_set(x, "a", "b");
+    open_briefly(x);
     assert_int_equal(stats_of(&x->wal).compact_seq, 0);
 }
 
@@ -257,20 +256,13 @@ static void overwrite(struct fixture *x, unsigned n_keys, unsigned n)
     }
 }
 
-static void test_live_appends_compact_in_proportion(void **state)
+static void test_live_short_processes_leave_a_bounded_log(void **state)
 {
     struct fixture *x = *state;
-    open_briefly(x);
-    overwrite(x, 50, 6000);
-    open_briefly(x);
-    overwrite(x, 50, 1);
-    assert_in_range(stats_of(&x->wal).compact_seq, 1, 600);
-    overwrite(x, 50, 1500);
-    assert_in_range(stats_of(&x->wal).compact_seq, 2000, 4500);
-    for (int life = 0; life < 4; life++) {
+    for (int life = 0; life < 6; life++) {
         open_briefly(x);
-        overwrite(x, 50, 6000);
-        assert_true(stats_of(&x->wal).total_log_size < 8 * MIB);
+        overwrite(x, 50, 1500);
+        assert_true(stats_of(&x->wal).total_log_size < 4 * MIB);
     }
 }
 
@@ -295,33 +287,14 @@ static uint64_t fast_now_ns(void)
     return wal_environment_default.now_ns() + ahead_ns;
 }
 
-static void test_live_close_out_of_time_compacts_one_run(void **state)
+static void test_live_close_out_of_time_ends_the_compaction(void **state)
 {
     struct fixture *x = *state;
     open_briefly(x);
     overwrite(x, 50, 6000);
     open_briefly(x)->environment.now_ns = fast_now_ns;
     open_briefly(x);
-    assert_in_range(stats_of(&x->wal).compact_seq, 1, 600);
-}
-
-static void test_live_appends_merge_only_when_overdue(void **state)
-{
-    struct fixture *x = *state;
-    uint64_t most = 0, n_merges = 0, before = 0;
-    for (int life = 0; life < 10; life++) {
-        uint64_t bytes;
-        open_briefly(x);
-        program_ok(wal_set_option(&x->wal, WAL_OPTION_COMPACT_RATIO, 0));
-        program_ok(wal_set_option(&x->wal, WAL_OPTION_COMPACT_THRESHOLD, 1));
-        overwrite(x, 1000, 700);
-        bytes = stats_of(&x->wal).compressed_log_size;
-        most = bytes > most ? bytes : most;
-        n_merges += bytes < before;
-        before = bytes;
-    }
-    assert_true(n_merges > 0);
-    assert_in_range(most, 5 * MIB / 2, 4 * MIB);
+    assert_int_equal(stats_of(&x->wal).compact_seq, 0);
 }
 
 /* At a thousand bytes a second, the thread does not get through one run. */
@@ -360,19 +333,6 @@ static void test_live_cleanup_lets_the_compaction_continue(void **state)
     assert_false(w->compaction.has_caller);
 }
 
-static void test_live_append_does_not_wait_for_callbacks(void **state)
-{
-    struct fixture *x = *state;
-    uint64_t last = leave_due(x);
-    struct wal_private *w = open_briefly(x);
-    compact_enter(w);
-    fixture_set(x, "a", "b");
-    compact_leave(w);
-    assert_int_equal(stats_of(&x->wal).compact_seq, 0);
-    fixture_set(x, "a", "c");
-    assert_int_equal(stats_of(&x->wal).compact_seq, last + 1);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -384,16 +344,14 @@ int main(void)
         fixture_test(test_live_chain_without_a_sample_is_freed),
         fixture_test(test_live_large_overwrites_reach_the_default_threshold),
         fixture_test(test_live_queue_that_is_drained_in_the_log_is_due),
-        fixture_test(test_live_first_append_runs_the_due_compaction),
+        fixture_test(test_live_append_leaves_the_compaction_to_the_thread),
         fixture_test(test_live_close_runs_the_due_compaction),
         fixture_test(test_live_start_obeys_a_later_threshold),
-        fixture_test(test_live_appends_compact_in_proportion),
+        fixture_test(test_live_short_processes_leave_a_bounded_log),
         fixture_test(test_live_close_compacts_more_than_one_run),
-        fixture_test(test_live_close_out_of_time_compacts_one_run),
-        fixture_test(test_live_appends_merge_only_when_overdue),
+        fixture_test(test_live_close_out_of_time_ends_the_compaction),
         fixture_test(test_live_replay_does_not_wait_for_the_old_log),
         fixture_test(test_live_cleanup_lets_the_compaction_continue),
-        fixture_test(test_live_append_does_not_wait_for_callbacks),
     };
     return cmocka_run_group_tests_name("live", tests, NULL, NULL);
 }

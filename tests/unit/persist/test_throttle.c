@@ -1,4 +1,4 @@
-/* Limits of the automatic compaction. */
+/* The pace: limits of the automatic compaction, and delays of appends. */
 #define FIXTURE_IN_MEMORY 1
 #include "tests/unit/persist/wal_fixture.h"
 
@@ -175,6 +175,87 @@ static void test_throttle_statistics_follow_each_step(void **state)
     assert_true(stats.compressed_log_size > 0);
 }
 
+/* ---- appends --------------------------------------------------------------*/
+
+enum { KIB = 1024 };
+
+/* Open with a limit of 256 KiB for the log, and a thread that cannot compact,
+ * as during a long merge. */
+static struct wal_private *open_behind(struct fixture *x)
+{
+    struct wal_private *w;
+    fixture_open(x, 0);
+    w = x->wal.wal_private;
+    w->compaction.limits.burst_bytes = 256 * KIB;
+    (void)wal_set_option(&x->wal, WAL_OPTION_COMPACT_THRESHOLD, 1000000);
+    assert_int_equal(wal_start_compaction(&x->wal, NULL, no_keys), 0);
+    pthread_mutex_lock(&w->compaction.lock);
+    pthread_mutex_lock(&w->lock);
+    w->compaction.is_idle = false; /* a pass may have found nothing due */
+    pthread_mutex_unlock(&w->lock);
+    return w;
+}
+
+/* Append n KB. Returns the delay of a byte after that. */
+static double byte_ns_after(struct fixture *x, unsigned n)
+{
+    set_large(x, n);
+    assert_int_equal(wal_force_sync(&x->wal), 0);
+    set_large(x, 70); /* until the log is measured again */
+    return x->wal.wal_private->pace.byte_ns;
+}
+
+/* The appends return although the compaction never ends. */
+static void test_pace_delay_grows_with_the_log(void **state)
+{
+    struct fixture *x = *state;
+    struct wal_private *w = open_behind(x);
+    double burst = byte_ns_after(x, 100), first = byte_ns_after(x, 300);
+    double second = byte_ns_after(x, 300);
+    uint64_t before = wal_now_ns(w), took_ns;
+    set_large(x, 200);
+    took_ns = wal_now_ns(w) - before;
+    pthread_mutex_unlock(&w->compaction.lock);
+    assert_true(burst == 0 && first > 0 && second > 2 * first);
+    assert_true((double)took_ns >= 150000 * second); /* load only adds time */
+}
+
+static void test_pace_without_a_free_compaction_delays_nothing(void **state)
+{
+    struct fixture *x = *state;
+    struct wal_private *w = open_behind(x);
+    double delayed = byte_ns_after(x, 500), with_rate, stopped;
+    (void)wal_set_option(&x->wal, WAL_OPTION_COMPACT_RATE, 1000);
+    with_rate = byte_ns_after(x, 0);
+    (void)wal_set_option(&x->wal, WAL_OPTION_COMPACT_RATE, 0);
+    x->wal.compact_running = 0;
+    stopped = byte_ns_after(x, 0);
+    pthread_mutex_unlock(&w->compaction.lock);
+    assert_true(delayed > 0 && with_rate == 0 && stopped == 0);
+    compact_enter(w); /* as a replay, whose callback may append */
+    x->wal.compact_running = 1;
+    delayed = byte_ns_after(x, 0);
+    compact_leave(w);
+    assert_true(delayed == 0);
+}
+
+/* A process that never closes gives the thread time in its first append. */
+static void test_pace_first_append_waits_for_a_long_log(void **state)
+{
+    struct fixture *x = *state;
+    struct wal_private *w;
+    uint64_t before, took_ns;
+    fixture_open(x, 0);
+    set_large(x, 1000);
+    wal_destroy(&x->wal);
+    w = open_behind(x);
+    before = wal_now_ns(w);
+    fixture_set(x, "a", "b");
+    took_ns = wal_now_ns(w) - before;
+    pthread_mutex_unlock(&w->compaction.lock);
+    assert_true(took_ns >= 500000000);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -184,6 +265,9 @@ int main(void)
         fixture_test(test_throttle_gives_way_to_a_long_log),
         fixture_test(test_throttle_rate_of_the_program_stays),
         fixture_test(test_throttle_statistics_follow_each_step),
+        fixture_test(test_pace_delay_grows_with_the_log),
+        fixture_test(test_pace_without_a_free_compaction_delays_nothing),
+        fixture_test(test_pace_first_append_waits_for_a_long_log),
     };
     return cmocka_run_group_tests_name("throttle", tests, NULL, NULL);
 }
