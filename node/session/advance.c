@@ -201,7 +201,8 @@ void advance_all(struct core *s)
         s->serve(s);
         intake_pass_turns(s, session_advance);
         while (!core_budget_spent(s) &&
-               (session = session_pop_active(s)) != NULL) {
+               (session = session_pop_active(s, intake_reads_newest(s))) !=
+                   NULL) {
             session_advance(session);
         }
         if (forward_ids_returned(s)) {

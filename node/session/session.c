@@ -61,12 +61,11 @@ struct session *session_older(const struct session *session)
     return LIST_ITEM(session->link.next, struct session, link);
 }
 
-struct session *session_pop_active(struct core *s)
+struct session *session_pop_active(struct core *s, bool takes_newest)
 {
     struct list *l = &s->sessions.active;
-    struct session *session =
-        LIST_ITEM(intake_reads_newest(s) ? l->last : l->first, struct session,
-                  active_link);
+    struct session *session = LIST_ITEM(takes_newest ? l->last : l->first,
+                                        struct session, active_link);
     if (session != NULL) {
         list_remove(l, &session->active_link);
         session->active = false;

@@ -126,8 +126,8 @@ static inline struct request *session_first(const struct session *session)
 struct session *session_newest(const struct core *s);
 struct session *session_older(const struct session *session);
 /* Remove and return the next session of the list `active` or `dirty`; NULL if
- * the list is empty. An overload changes the order (intake_reads_newest). */
-struct session *session_pop_active(struct core *s);
+ * the list is empty. takes_newest: the last one instead of the first. */
+struct session *session_pop_active(struct core *s, bool takes_newest);
 struct session *session_pop_dirty(struct core *s);
 /* Set whether reads of the session wait for output space. */
 void session_set_stalled(struct session *session, bool stalled);
