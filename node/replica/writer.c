@@ -72,9 +72,12 @@ void replica_await_space(struct replica *r)
     r->writer.awaits_space = true;
 }
 
+/* libraft ends its transfer after one election timeout, but on slow disks or
+ * links the election of the target takes longer. */
 bool replica_may_submit(const struct replica *r)
 {
-    return !r->failed && replica_is_leader(r) && raft_transferee(&r->raft) == 0;
+    return !r->failed && replica_is_leader(r) && !r->transfer.has_started &&
+           raft_transferee(&r->raft) == 0;
 }
 
 void replica_stage(struct replica *r, void *block, uint32_t size)

@@ -304,6 +304,30 @@ static void test_leader_transfer_without_effect_ends_early(void **state)
     harness_close(&s);
 }
 
+/* libraft ends its own transfer after one election timeout. */
+static void test_leader_transfer_long_election_submits_nothing(void **state)
+{
+    uint64_t term, last;
+    (void)state;
+    harness_open(&s, 1, 3);
+    harness_lead(&s);
+    term = replica_term(s.r);
+    last = raftlog_last_index(s.r->log);
+    replica_peer_supports(s.r, 2, LEVEL_7);
+    harness_ack(&s, 2, term, last);
+    replica_find_peer(s.r, 2)->probe.trip_us = 900 * 1000;
+    assert_int_equal(replica_transfer(s.r, 2, NULL), 0);
+    harness_settle(&s);
+    assert_int_equal(harness_count(&s, 2, WIRE_TIMEOUT_NOW), 1);
+    for (int i = 0; i < 20; i++) {
+        harness_advance(&s, 40);
+        harness_ack(&s, 2, term, last);
+    }
+    assert_int_equal(raft_transferee(&s.r->raft), 0);
+    assert_false(replica_may_submit(s.r));
+    harness_close(&s);
+}
+
 /* The target needs 140 ms for the last entry, and has a round trip of 100 ms.
  */
 static void
@@ -350,6 +374,7 @@ int main(void)
         cmocka_unit_test(
             test_leader_transfer_to_a_slow_target_proposals_succeed),
         cmocka_unit_test(test_leader_transfer_without_effect_ends_early),
+        cmocka_unit_test(test_leader_transfer_long_election_submits_nothing),
         cmocka_unit_test(
             test_leader_transfer_after_a_failure_proposals_succeed),
         cmocka_unit_test(test_leader_transfer_to_a_far_target_succeeds),
