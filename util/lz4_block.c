@@ -1,6 +1,7 @@
 #include "util/lz4_block.h"
 
 #include <lz4.h>
+#include <stdlib.h>
 
 #include "util/err.h"
 
@@ -10,11 +11,21 @@ enum { RATIO_MAX = 255 };
 size_t lz4_block_compress(const void *raw, size_t raw_size, size_t saving,
                           void *out)
 {
+    void *state;
+    int size;
+
     if (raw_size <= saving || raw_size > LZ4_MAX_INPUT_SIZE) {
         return 0;
     }
-    return (size_t)LZ4_compress_default(raw, out, (int)raw_size,
-                                        (int)(raw_size - saving));
+    /* Its 16 KiB may be all the stack of a thread that calls the library. */
+    state = malloc((size_t)LZ4_sizeofState());
+    if (state == NULL) {
+        return 0;
+    }
+    size = LZ4_compress_fast_extState(state, raw, out, (int)raw_size,
+                                      (int)(raw_size - saving), 1);
+    free(state);
+    return (size_t)size;
 }
 
 int lz4_block_check(size_t block_size, uint64_t raw_size, size_t raw_size_max)

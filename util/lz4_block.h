@@ -4,8 +4,7 @@
  * protects the bytes. To read one, call lz4_block_check, allocate the raw size,
  * and call lz4_block_decode.
  *
- * Nothing here allocates memory. Thread: any; a struct lz4_policy belongs to
- * one thread. */
+ * Thread: any; a struct lz4_policy belongs to one thread. */
 #ifndef UTIL_LZ4_BLOCK_H
 #define UTIL_LZ4_BLOCK_H
 
@@ -15,7 +14,8 @@
 
 /* Compress raw into out, if that saves at least `saving` bytes. out has space
  * for raw_size - saving bytes and does not overlap raw. Returns the size of the
- * block; 0 if it would be larger, and then the content of out is undefined. */
+ * block; 0 if it would be larger or memory is lacking, and then the content of
+ * out is undefined. */
 size_t lz4_block_compress(const void *raw, size_t raw_size, size_t saving,
                           void *out);
 
