@@ -27,7 +27,8 @@ enum { WAITS_MAX = 300, LIFE_S = 240 }; /* calls of host_run_ms; for a hang */
     X(increments) X(queues) X(short_lives)                                     \
     X(bounds) X(copies) X(salvages)                                            \
     X(backups) X(shared_syncs) X(waiting_appends)                              \
-    X(loads)
+    X(loads) X(sustained_loads) X(small_stacks)                                \
+    X(large_values)
 /* clang-format on */
 /* These need -f. */
 #define DISK_EVENTS(X) X(full_disks) X(small_volumes)
@@ -44,10 +45,11 @@ struct world {
         bool is_strict;
         bool has_batches, is_binary; /* program_batches.c */
         bool has_threads;            /* they work during callbacks */
+        bool has_small_stack;        /* for some appends */
+        bool has_sustained_load;     /* at its start */
         unsigned file_bytes, threshold, value_bytes, n_keys;
         unsigned volume_mib; /* 0: the volume is large */
         bool is_quota;       /* df does not show that limit */
-        bool had_load;       /* its segments have grown */
         uint32_t serial;
         uint64_t durable, last;   /* the log ends in this range */
         struct map saved, saving; /* the snapshot is one of these */
@@ -97,6 +99,9 @@ void step_compact(void);
 void step_options(void);
 void step_housekeeping(void);
 void step_queue(void);
+/* Returns false if the disk is full. */
+bool try_large(unsigned key);
+void step_large_values(void);
 void step_short_lives(void);
 
 /* ---- program_batches.c ---- */
@@ -137,6 +142,7 @@ void step_small_volume(void);
 
 /* ---- program_load.c ---- */
 void step_load(void);
+void step_sustained_load(void);
 
 /* ---- program_writers.c ---- */
 void step_writers(void);

@@ -1,10 +1,58 @@
-/* Batches and binary data of a program.
+/* Batches, binary data and small stacks of a program.
  *
  * A binary program gives the library a zero byte for each digit 0 in its keys
  * and values. Every key has one. */
 #include "tests/crash/program.h"
 
 #include <errno.h>
+#include <limits.h>
+
+#if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
+enum { SMALL_STACK = MIB }; /* their frames are larger */
+#else
+enum { SMALL_STACK = 16 * KIB };
+#endif
+
+struct call {
+    const wal_op_t *ops; /* n is 0 for one operation with strings */
+    unsigned n;
+    int rv, error;
+};
+
+static void *call_main(void *call)
+{
+    struct call *c = call;
+    c->rv = c->n > 0 ? wal_append_batch(wal, c->ops, c->n)
+                     : wal_append(wal, c->ops->op, c->ops->key, c->ops->value);
+    c->error = errno;
+    return NULL;
+}
+
+/* A thread for each append would be slow. So only the first of a life, large
+ * ones and a sample get the small stack. */
+static int append(const wal_op_t *ops, unsigned n)
+{
+    static unsigned n_calls;
+    struct call c = {ops, n, 0, 0};
+    size_t least = (size_t)PTHREAD_STACK_MIN;
+    pthread_attr_t small;
+    pthread_t thread;
+    if (p->has_small_stack &&
+        (__atomic_fetch_add(&n_calls, 1, __ATOMIC_RELAXED) % 64 == 0 ||
+         ops[n > 0 ? n - 1 : 0].value_size > 100 * KIB)) {
+        EXPECT(pthread_attr_init(&small) == 0);
+        EXPECT(pthread_attr_setstacksize(
+                   &small, least > SMALL_STACK ? least : SMALL_STACK) == 0);
+        EXPECT(pthread_create(&thread, &small, call_main, &c) == 0);
+        pthread_join(thread, NULL);
+        pthread_attr_destroy(&small);
+        __atomic_add_fetch(&world->seen.small_stacks, 1, __ATOMIC_RELAXED);
+    } else {
+        (void)call_main(&c);
+    }
+    errno = c.error;
+    return c.rv;
+}
 
 /* Returns a string that the caller frees. */
 static char *translate(const char *data, size_t size, char from, char to)
@@ -27,7 +75,7 @@ static wal_op_t new_op(uint8_t op, const char *key, const char *value)
 
 static int append_and_free(const wal_op_t *ops, unsigned n)
 {
-    int rv = wal_append_batch(wal, ops, n), saved = errno;
+    int rv = append(ops, n), saved = errno;
     for (unsigned i = 0; i < n; i++) {
         free((void *)(uintptr_t)ops[i].key);
         free((void *)(uintptr_t)ops[i].value);
@@ -39,7 +87,8 @@ static int append_and_free(const wal_op_t *ops, unsigned n)
 int append_one(uint8_t op, const char *key, const char *value)
 {
     if (!p->is_binary) {
-        return wal_append(wal, op, key, value);
+        return append(&(wal_op_t){op, key, 0, value, value ? strlen(value) : 0},
+                      0);
     }
     wal_op_t binary = new_op(op, key, value);
     return append_and_free(&binary, 1);

@@ -75,10 +75,17 @@ void step_full_disk(void)
             break;
         }
     }
+    bool has_large = draw(2) == 0;
+    for (unsigned i = 0; has_large && i < 4 && try_large(0); i++) {
+    }
     step_sync();
     step_recover();
     trace("free the disk");
     reset_disk();
+    EXPECT(!has_large || try_large(0));
+    for (unsigned key = 0; key < BATCH_KEYS_MAX; key++) {
+        EXPECT(try_append(key, 0));
+    }
     for (unsigned n_waits = 0; get_stats().no_space; n_waits++) {
         EXPECT(n_waits < WAITS_MAX);
         host_run_ms(200);

@@ -14,11 +14,12 @@
 #include "kv_persist.h"
 
 enum { NS_PER_MS = 1000000, NS_PER_S = 1000000000 };
-enum { SLOW_READING_NS = 10 * NS_PER_MS, HOLD_MS_MAX = 50 };
+enum { SLOW_READING_NS = 160 * NS_PER_MS, HOLD_MS_MAX = 50 };
 
-static uint64_t skipped_ns;    /* atomic */
-static int64_t n_changes_left; /* atomic */
-static bool is_slow, is_held;  /* atomic */
+static uint64_t skipped_ns;      /* atomic */
+static int64_t n_changes_left;   /* atomic */
+static bool is_slow, is_held;    /* atomic */
+static bool stalls, has_stalled; /* atomic */
 static __thread bool is_holder;
 static bool hides_limit;
 
@@ -174,6 +175,27 @@ void host_crash_at(unsigned nth)
     __atomic_store_n(&n_changes_left, nth, __ATOMIC_RELAXED);
 }
 
+void host_stall_compaction(bool is_on)
+{
+    __atomic_store_n(&stalls, is_on, __ATOMIC_SEQ_CST);
+}
+
+bool host_has_stalled(void)
+{
+    return __atomic_load_n(&has_stalled, __ATOMIC_SEQ_CST);
+}
+
+/* Returns the path. */
+static const char *wait_while_stalled(const char *path)
+{
+    while (__atomic_load_n(&stalls, __ATOMIC_SEQ_CST) &&
+           strstr(path, "snapshots/MANIFEST") != NULL) {
+        __atomic_store_n(&has_stalled, true, __ATOMIC_SEQ_CST);
+        usleep(10000);
+    }
+    return path;
+}
+
 #define CHANGE(type, name, parameters, arguments)                              \
     WRAP(type, name, parameters)                                               \
     {                                                                          \
@@ -187,7 +209,8 @@ void host_crash_at(unsigned nth)
 CHANGE(ssize_t, pwritev2,
        (int fd, const struct iovec *v, int n, off_t at, int flags),
        (fd, v, n, at, flags))
-CHANGE(int, rename, (const char *from, const char *to), (from, to))
+CHANGE(int, rename, (const char *from, const char *to),
+       (from, wait_while_stalled(to)))
 CHANGE(int, unlink, (const char *path), (path))
 CHANGE(int, fsync, (int fd), (fd))
 

@@ -20,7 +20,7 @@ void host_settle(void);
 /* Both: the threads do all that is due, however busy the machine is. */
 void host_run_ms(uint64_t ms);
 uint64_t host_now_ms(void);
-/* While on, a thread uses 10 ms of processor time between any two readings. */
+/* While on, a thread uses 160 ms of processor time between any two readings. */
 void host_slow_processor(bool is_on);
 
 /* Delay the other threads' changes of files until the release, but only
@@ -28,6 +28,11 @@ void host_slow_processor(bool is_on);
  * they were still held. */
 void host_hold_writes(void);
 bool host_release_writes(void);
+
+/* While on, no compaction can replace its manifest. The second function returns
+ * whether one has waited for that. */
+void host_stall_compaction(bool is_on);
+bool host_has_stalled(void);
 
 /* Kill the process before its nth change of a file from now; 0: never. */
 void host_crash_at(unsigned nth);

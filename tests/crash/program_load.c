@@ -1,4 +1,4 @@
-/* A step of a program that writes faster than the throttle lets it compact.
+/* Steps of a program that writes faster than the throttle lets it compact.
  *
  * The host's processor is so slow that a quarter of a core compacts less than a
  * fifth of the load. The clock advances only after the library's threads have
@@ -43,7 +43,6 @@ static void load_with_default_rate(unsigned value_bytes)
 {
     uint64_t limit = ONE_OF(3 * MIB, 4 * MIB);
     trace("heavy load");
-    p->had_load = true;
     set_option(wal, WAL_OPTION_COMPACT_LOG_BYTES, limit);
     host_slow_processor(true);
     for (unsigned i = 0; i < TICKS; i++) {
@@ -82,4 +81,45 @@ void step_load(void)
         load_with_own_rate(value_bytes);
     }
     step_recover();
+}
+
+static void write_a_mib(void)
+{
+    for (unsigned i = 0; i < 10; i++) {
+        EXPECT(try_append(p->serial % KEYS, new_value(128 * KIB)));
+    }
+    EXPECT(wal_force_sync(wal) == 0);
+}
+
+/* The disk is so slow that a compaction does not end. All appends must return
+ * nevertheless, and they must take 0.7 s to double a log that has reached its
+ * limit. A busy machine only adds to that time. */
+void step_sustained_load(void)
+{
+    enum { LIMIT = 64 * MIB, DOUBLING_MS_MIN = 600 };
+    uint64_t start_ms = 0;
+    open_handles();
+    trace("sustained load on a slow disk");
+    start_compaction();
+    host_stall_compaction(true);
+    for (unsigned i = 0; !host_has_stalled(); i++) {
+        EXPECT(i < WAITS_MAX);
+        if (i < 25) { /* until a compaction is due */
+            write_a_mib();
+        }
+        host_run_ms(TICK_MS);
+    }
+    for (uint64_t log = 0; log < 2 * LIMIT; log = get_stats().total_log_size) {
+        start_ms = log < LIMIT ? host_now_ms() : start_ms;
+        write_a_mib();
+    }
+    EXPECT(host_now_ms() - start_ms >= DOUBLING_MS_MIN);
+    host_stall_compaction(false);
+    for (unsigned i = 0; get_stats().total_log_size > LIMIT; i++) {
+        EXPECT(i < WAITS_MAX);
+        host_run_ms(TICK_MS);
+    }
+    step_idle();
+    close_handles();
+    world->seen.sustained_loads++;
 }

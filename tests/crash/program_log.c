@@ -75,7 +75,7 @@ void step_sync(void)
 /* ---- the size of the directory ---- */
 
 /* The size of the oldest segment, if it is sealed and has operations for which
- * no compaction is due. A heavy load can have made it large. */
+ * no compaction is due. Any burst can have made it large. */
 static uint64_t kept_segment_bytes(void)
 {
     wal_file_info_t oldest;
@@ -110,7 +110,7 @@ static bool is_bounded(bool prints)
     uint64_t chain_max = 3 * bytes + 3 * MIB / 2;
     uint64_t log_max = 2 * (bytes + n * BLOCK) + MIB +
                        6 * (p->file_bytes < MIB ? p->file_bytes : MIB);
-    log_max += p->had_load ? kept_segment_bytes() : 0;
+    log_max += kept_segment_bytes();
     if (prints) {
         printf("base and deltas: %" PRIu64 " of %" PRIu64
                " bytes; log: %" PRIu64 " of %" PRIu64 "\n",
@@ -229,6 +229,28 @@ void step_queue(void)
     }
     step_idle();
     world->seen.queues++;
+}
+
+bool try_large(unsigned key)
+{
+    world->seen.large_values++;
+    return p->has_batches && draw(2)
+               ? try_batch(key, 300 * KIB)
+               : try_append(key, new_value(MAP_VALUE_MAX));
+}
+
+/* Values and batches that need segments of their own, among small ones. */
+void step_large_values(void)
+{
+    trace("large values");
+    for (unsigned n = ONE_OF(1, 4); n > 0; n--) {
+        EXPECT(try_large(0));
+        change_keys(draw(3), 0);
+    }
+    draw(2) ? step_recover() : step_idle();
+    for (unsigned key = 0; key < BATCH_KEYS_MAX; key++) {
+        EXPECT(try_append(key, 0));
+    }
 }
 
 /* A tool that opens, overwrites ten keys and closes. It is never idle, so the

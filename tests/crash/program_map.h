@@ -9,7 +9,7 @@
 
 #include "kv_persist.h"
 
-enum { MAP_KEYS = 4096, MAP_KEY_BYTES = 24, MAP_VALUE_MAX = 100000 };
+enum { MAP_KEYS = 4096, MAP_KEY_BYTES = 24, MAP_VALUE_MAX = 1500000 };
 
 struct map {
     uint64_t stamps[MAP_KEYS]; /* 0: the key does not exist */

@@ -18,6 +18,8 @@
  *   - the directory is bounded by the live data (is_bounded)
  *   - a program with little data continues on a full disk or a small volume
  *   - the compaction keeps up with a load, and the statistics show what waits
+ *   - on a slower disk, appends are slowed but never wait for a compaction
+ *   - an append needs only a small stack, and a full disk only refuses it
  */
 #include <inttypes.h>
 #include <signal.h>
@@ -62,12 +64,17 @@ static void live(bool is_last)
                                           step_writers,
                                           step_writers};
     static void (*const costly[])(void) = {step_queue, step_short_lives,
-                                           step_full_disk, step_load};
+                                           step_full_disk, step_load,
+                                           step_large_values};
     static void (*const ends[])(void) = {close_handles, close_handles,
                                          end_with_crash, end_with_copy,
                                          end_with_backup};
     alarm(LIFE_S);
     is_joint = p->is_joint && (draw(6) != 0 || p->is_copy || is_last);
+    if (p->has_sustained_load) {
+        p->has_sustained_load = false;
+        step_sustained_load();
+    }
     if (!is_last && draw(8) == 0) {
         host_crash_at(1 + draw(20));
     }
@@ -94,7 +101,7 @@ static void live(bool is_last)
             trace("crash soon");
             host_crash_at(1 + draw(ONE_OF(12, 30, 300)));
         }
-        draw(13) ? usual[draw(N_OF(usual))]() : costly[draw(N_OF(costly))]();
+        draw(11) ? usual[draw(N_OF(usual))]() : costly[draw(N_OF(costly))]();
         EXPECT(wal_last_seq(wal) == p->last);
     }
     ends[draw(N_OF(ends))]();
@@ -114,12 +121,14 @@ static bool run_program(uint64_t seed)
     p->value_bytes = ONE_OF(0, 100, 3000);
     p->n_keys = ONE_OF(5, 100, 1000);
     p->is_strict = draw(2);
-    if (fills_disk && draw(4) == 0) {
+    if (fills_disk && draw(4) == 0 && seed % 7 != 0) {
         p->volume_mib = 4 + draw(ONE_OF(5, 13, 67));
         p->is_quota = draw(3) == 0;
     }
     p->has_batches = draw(3) != 0;
     p->is_binary = p->has_batches && draw(2) == 0;
+    p->has_small_stack = draw(2) == 0;
+    p->has_sustained_load = seed % 7 == 0; /* costly */
     for (unsigned life = 1; status == 0 && life <= LIVES; life++) {
         sim_random_fork(&root, "steps", life, &steps);
         sim_random_fork(&root, "values", life, &values);
@@ -168,7 +177,7 @@ int main(int argc, char **argv)
     if (fills_disk) {
         small_disk_open(&disk, DISK_MIB);
     } else {
-        temp_dir_make_in(&disk.dir, temp_dir_memory(128));
+        temp_dir_make_in(&disk.dir, temp_dir_memory(256));
     }
     world = mmap(NULL, sizeof *world, PROT_READ | PROT_WRITE,
                  MAP_SHARED | MAP_ANONYMOUS, -1, 0);
