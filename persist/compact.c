@@ -22,7 +22,15 @@
 enum {
     SCARCE_BYTES = 2 * 1024 * 1024, /* of free space */
     /* Minimum memory for a run, also on a full disk. */
-    RUN_BYTES_MIN = 64 * 1024
+    RUN_BYTES_MIN = 64 * 1024,
+    /* A run reads at most this multiple of its memory, so that even a short
+     * process releases a part of a long log. */
+    RUN_READ_FACTOR = 3,
+    UNMERGED_FILES_MAX = 16, /* a merge needs buffers for each */
+    /* At rest, this part of the base or the log is worth a compaction. */
+    REST_PART = 8,
+    REST_BYTES_MIN = 1024 * 1024,
+    IDLE_LOG_BYTES = 8 * 1024 * 1024 /* twice the files of a shrunk log */
 };
 
 void compact_init(struct compaction *c)
@@ -218,7 +226,8 @@ static bool is_full(const struct collect *c)
 {
     const struct run *r = &c->run;
 
-    return r->added_bytes >= c->bytes_max ||
+    return r->bytes >= c->bytes_max ||
+           r->added_bytes / RUN_READ_FACTOR >= c->bytes_max ||
            (r->kept_bytes >= RUN_BYTES_MIN &&
             (r->kept_bytes >= c->space / 2 ||
              run_file_bytes_max(r) >= c->space / 4 * 3));
@@ -299,24 +308,36 @@ static uint64_t merge_bytes(const struct compaction *c, unsigned first)
                : bytes;
 }
 
-/* As snapshot_merge_first, which cannot see how much a tombstone frees. */
+/* As snapshot_merge_first, which cannot see how much a tombstone frees, or
+ * that the program is at rest. A merge of deltas that are half as large as the
+ * base takes the base along, or the next one would write them again. */
 static unsigned merge_first(struct wal_private *w)
 {
     const struct compaction *c = &w->compaction;
+    uint64_t deltas = snapshot_chain_bytes(&c->chain, 1);
+    unsigned first = snapshot_merge_first(&c->chain);
+    bool pays;
 
-    if (c->chain.n_files == 0 ||
-        (estimate_is_mostly_dead(&c->live, snapshot_chain_bytes(&c->chain, 0),
-                                 c->chain.files[0].n_records,
-                                 compact_delta_records(&c->chain)) &&
-         merge_bytes(c, 0) <= compact_space_free(w))) {
+    if (c->chain.n_files == 0) {
+        return 0;
+    }
+    pays =
+        estimate_is_mostly_dead(&c->live, c->chain.files[0].size + deltas,
+                                c->chain.files[0].n_records,
+                                compact_delta_records(&c->chain)) ||
+        (first < c->chain.n_files && snapshot_chain_bytes(&c->chain, first) >=
+                                         c->chain.files[0].size / 2) ||
+        (c->is_resting && deltas >= REST_BYTES_MIN &&
+         deltas >= c->chain.files[0].size / REST_PART);
+    if (pays && merge_bytes(c, 0) <= compact_space_free(w)) {
         return 0;
     }
     /* Even small deltas must not use up the last space. */
-    if (snapshot_chain_bytes(&c->chain, 1) >= c->chain.files[0].size &&
+    if (deltas >= c->chain.files[0].size &&
         compact_space_free(w) < SCARCE_BYTES) {
         return 0;
     }
-    return snapshot_merge_first(&c->chain);
+    return first;
 }
 
 bool compact_merge_is_due(struct wal_private *w)
@@ -353,19 +374,23 @@ int compact_merge(struct wal_private *w, unsigned first,
     return compact_finish(w, m.writer, throttle, info);
 }
 
-/* Merge files if that is due. A lack of disk space is an error only when the
- * chain is full. */
-static int merge_if_due(struct wal_private *w, struct throttle *throttle,
-                        struct err_info *info)
+/* Merge files if that is due. Until the chain reaches `to`, one merge at the
+ * end is cheaper than several, unless files or dead data pile up. A lack of
+ * disk space is an error only when the chain is full. */
+static int merge_if_due(struct wal_private *w, uint64_t to,
+                        struct throttle *throttle, struct err_info *info)
 {
+    const struct compaction *c = &w->compaction;
+    uint64_t bytes = snapshot_chain_bytes(&c->chain, 0);
     unsigned first = merge_first(w);
-    int rv = first < w->compaction.chain.n_files
+    bool waits =
+        compact_chain_to(w) < to && c->chain.n_files < UNMERGED_FILES_MAX &&
+        bytes < live_bytes(&c->live) * 2 && bytes < compact_space_free(w) / 4;
+    int rv = first < c->chain.n_files && !waits
                  ? compact_merge(w, first, throttle, info)
                  : 0;
 
-    return rv == ERR_NOSPACE && w->compaction.chain.n_files < SNAPSHOT_FILES_MAX
-               ? 0
-               : rv;
+    return rv == ERR_NOSPACE && c->chain.n_files < SNAPSHOT_FILES_MAX ? 0 : rv;
 }
 
 int compact_range(struct wal_private *w, uint64_t to, struct throttle *throttle,
@@ -375,11 +400,11 @@ int compact_range(struct wal_private *w, uint64_t to, struct throttle *throttle,
 
     if (w->compaction.chain.n_files == SNAPSHOT_FILES_MAX ||
         compact_chain_to(w) == to) {
-        rv = merge_if_due(w, throttle, info); /* it was interrupted */
+        rv = merge_if_due(w, to, throttle, info); /* it was interrupted */
     }
     while (rv == 0 && compact_chain_to(w) < to) {
         rv = step(w, to, throttle, info);
-        rv = rv == 0 ? merge_if_due(w, throttle, info) : rv;
+        rv = rv == 0 ? merge_if_due(w, to, throttle, info) : rv;
     }
     return rv;
 }
@@ -414,6 +439,19 @@ static uint64_t release_point(struct wal_private *w, uint64_t covered)
         through = number_max(through, number_min(needed, covered));
     }
     return through;
+}
+
+bool compact_has_dead_files(struct wal_private *w)
+{
+    uint64_t needed, files;
+
+    pthread_mutex_lock(&w->lock);
+    needed = raftlog_frame_bytes(w->log, w->estimate.covered_seq + 1);
+    files = raftlog_usage(w->log).file_bytes;
+    pthread_mutex_unlock(&w->lock);
+    return files > needed + needed / REST_PART + IDLE_LOG_BYTES &&
+           wal_option_get(w, WAL_OPTION_RETAIN_BYTES) == 0 &&
+           wal_option_get(w, WAL_OPTION_RETAIN_SECONDS) == 0;
 }
 
 /* Appends of other threads delay these steps, so the wait has a limit. */

@@ -52,6 +52,9 @@ void compact_end(struct wal_private *w, int rv, uint64_t started_ns);
 /* Release log segments that the chain covers, except those that the options
  * retain. */
 void compact_release(struct wal_private *w);
+/* Whether the files of the log are much larger than the entries after the
+ * chain, and no option retains them. */
+bool compact_has_dead_files(struct wal_private *w);
 /* Call raftlog_shrink, and wait up to 2 s until the files are returned. */
 void compact_shrink(struct wal_private *w, uint64_t written_bytes);
 

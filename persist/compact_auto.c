@@ -5,6 +5,9 @@
  * when they have deleted most of the chain, or when the disk is full. pace.c
  * sets its speed. An append that finds the disk full waits for a pass.
  *
+ * After REST_MS without an append, one pass frees dead space: it also compacts
+ * a short log that keeps large files, merges small deltas, and shrinks the log.
+ *
  * A process can end before the thread has done anything. So the close of the
  * next process runs the compaction that it has left due, for up to WAIT_MS. */
 #include "persist/compact.h"
@@ -14,6 +17,7 @@
 enum {
     NS_PER_MS = 1000000,
     CHECK_MS = 200,
+    REST_MS = 3000,
     SLEEP_MS = 1000,  /* between checks while stopped */
     FAILED_MS = 5000, /* after an error other than a full disk */
     WAIT_MS = 5000,   /* supervisors often wait 10 s for an exit */
@@ -225,6 +229,29 @@ int compact_now(struct wal_private *w, bool limited, struct err_info *info)
 
 /* ---- the thread -----------------------------------------------------------*/
 
+static bool begins_rest(struct wal_private *w)
+{
+    struct compaction *c = &w->compaction;
+    uint64_t now = wal_now_ns(w), seq;
+
+    pthread_mutex_lock(&w->lock);
+    seq = raftlog_last_index(w->log);
+    pthread_mutex_unlock(&w->lock);
+    if (seq != c->rest_seq) {
+        c->rest_seq = seq;
+        c->rest_ns = now + (uint64_t)REST_MS * NS_PER_MS;
+    }
+    return seq > 0 && now >= c->rest_ns;
+}
+
+/* The program's own thresholds hold at rest too. */
+static bool has_own_thresholds(const struct wal_private *w)
+{
+    return wal_option_is_chosen(w, WAL_OPTION_COMPACT_THRESHOLD) ||
+           wal_option_is_chosen(w, WAL_OPTION_COMPACT_RATIO) ||
+           wal_option_is_chosen(w, WAL_OPTION_COMPACT_LOG_BYTES);
+}
+
 static void shrink(struct wal_private *w)
 {
     struct raftlog_stats log;
@@ -241,13 +268,18 @@ static int run_pass(struct wal_private *w, bool shrinks, bool *is_due)
 {
     struct compaction *c = &w->compaction;
     struct err_info info;
+    bool rests;
     int rv;
 
     pthread_mutex_lock(&c->lock);
     if (shrinks) {
         compact_space_check_quota(w);
     }
-    *is_due = compact_is_due(w) || compact_merge_is_due(w);
+    rests = begins_rest(w);
+    c->is_resting = rests && !has_own_thresholds(w);
+    *is_due = compact_is_due(w) || compact_merge_is_due(w) ||
+              (c->is_resting && compact_chain_to(w) < c->rest_seq &&
+               compact_has_dead_files(w));
     pthread_mutex_lock(&w->lock);
     c->is_idle &= !*is_due;
     pthread_mutex_unlock(&w->lock);
@@ -256,9 +288,12 @@ static int run_pass(struct wal_private *w, bool shrinks, bool *is_due)
     pthread_mutex_lock(&w->lock);
     c->is_idle = !*is_due || (rv != 0 && rv != ERR_STOPPED);
     pthread_mutex_unlock(&w->lock);
-    if (shrinks && rv != ERR_STOPPED) {
+    if (rv != ERR_STOPPED &&
+        (shrinks || (rests && compact_has_dead_files(w)))) {
         shrink(w);
     }
+    c->rest_ns = rests && rv != ERR_STOPPED ? UINT64_MAX : c->rest_ns;
+    c->is_resting = false;
     pthread_mutex_unlock(&c->lock);
     return rv;
 }

@@ -177,6 +177,9 @@ struct compaction {
     struct compact_limits limits;
     struct live live;       /* at the end of the chain */
     struct live next_live;  /* with the file being written */
+    bool is_resting;        /* the rules at rest apply; see compact_auto.c */
+    uint64_t rest_seq;      /* the log's last sequence at the last pass */
+    uint64_t rest_ns;       /* the rest begins then; UINT64_MAX: it has */
     bool keeps_reserve;     /* see compact_space.c */
     uint64_t reserve_bytes; /* changed under both locks */
     enum space_state space; /* atomic; changed under both locks */

@@ -169,10 +169,11 @@ int wal_incremental_sync(wal_t *wal, void *engine);
 /* Start the automatic compaction: it runs when WAL_COMPACT_THRESHOLD entries
  * are not compacted and an estimated WAL_COMPACT_RATIO of them is superseded,
  * when the log exceeds WAL_OPTION_COMPACT_LOG_BYTES, when most of the compacted
- * data is deleted, and when the disk is full. While the log is too long for the
- * data or the disk, appends are slowed gradually. If an earlier process has
- * left a compaction due, wal_destroy runs it for up to 5 s.
- * It reads the log only; get_all_keys is not called but must not be NULL. */
+ * data is deleted, when the disk is full, and to free space after 3 s without
+ * an append. While the log is too long for the data or the disk, appends are
+ * slowed gradually. If an earlier process has left a compaction due,
+ * wal_destroy runs it for up to 5 s. It reads the log only; get_all_keys is not
+ * called but must not be NULL. */
 int wal_start_compaction(wal_t *wal, void *engine,
                          int (*get_all_keys)(void *engine, char ***keys,
                                              int *count));
