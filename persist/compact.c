@@ -399,7 +399,7 @@ int compact_range(struct wal_private *w, uint64_t to, struct throttle *throttle,
     int rv = 0;
 
     if (w->compaction.chain.n_files == SNAPSHOT_FILES_MAX ||
-        compact_chain_to(w) == to) {
+        compact_chain_to(w) == to || compact_space_is_in_use(w)) {
         rv = merge_if_due(w, to, throttle, info); /* it was interrupted */
     }
     while (rv == 0 && compact_chain_to(w) < to) {

@@ -107,7 +107,8 @@ static uint64_t progress(const struct wal_private *w)
 }
 
 /* An append may hold a lock of the program, so it never waits for a call that
- * can run callbacks. */
+ * can run callbacks. A log that is kept short needs the complete pass, whose
+ * merge and shrinking make the space for the next one. */
 bool compact_await_space(struct wal_private *w, struct space_wait *wait)
 {
     struct compaction *c = &w->compaction;
@@ -128,7 +129,8 @@ bool compact_await_space(struct wal_private *w, struct space_wait *wait)
         c->lacks_space = true;
         compact_wake(w);
         while (compact_can_run(w) && c->n_ended < pass &&
-               w->estimate.covered_seq == covered &&
+               (w->estimate.covered_seq == covered ||
+                compact_space_is_in_use(w)) &&
                compact_wait(w, wait->until_ns)) {
         }
         c->n_urgent--;
@@ -201,6 +203,12 @@ static int compact_all(struct wal_private *w, bool limited,
     info->message[0] = '\0';
     pthread_mutex_lock(&w->lock);
     to = raftlog_last_index(w->log);
+    /* A hidden quota may hold only one more file, which must free a segment. */
+    if (limited && w->compaction.space == SPACE_QUOTA) {
+        uint64_t sealed = raftlog_release_point_to_free(w->log, UINT64_MAX);
+
+        to = number_min(to, number_max(sealed, compact_chain_to(w)));
+    }
     estimate_cut(&w->estimate);
     rv = limited && compact_must_end(w) ? ERR_STOPPED : 0;
     pthread_mutex_unlock(&w->lock);

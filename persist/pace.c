@@ -47,7 +47,8 @@ static double log_length(const struct wal_private *w)
     double of_disk = (double)raftlog_frame_bytes(w->log, e->covered_seq + 1) /
                      (double)for_disk;
 
-    return of_data > of_disk ? of_data : of_disk;
+    /* A log that is kept short is compacted whenever its files are full. */
+    return of_data > of_disk || compact_space_is_in_use(w) ? of_data : of_disk;
 }
 
 bool pace_is_behind(const struct wal_private *w)
