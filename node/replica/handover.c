@@ -163,18 +163,21 @@ static struct handover_facts collect_facts(struct replica *r,
     uint64_t write_ms, commit_ms = number_min(commit_stall_ms(r), led_ms);
     uint64_t awaited =
         number_max(r->apply.commit + 1, r->driver.own_term_index);
+    /* A leader that waits for a read of its disk may append nothing more. */
+    uint64_t written = number_min(raftlog_persisted_index(r->log) + 1,
+                                  raftlog_last_index(r->log));
     struct raftlog_stats log;
 
     raftlog_get_stats(r->log, &log);
     write_ms = log.oldest_write_ms;
-    if (write_ms == 0) { /* it may wait for a segment */
-        write_ms = replica_now(r) - r->handover.persisted.since_ms;
+    if (write_ms == 0) { /* it may wait for a segment, or for a read */
+        write_ms = replica_now(r) - number_min(r->handover.persisted.since_ms,
+                                               r->handover.read.since_ms);
     }
     if (!successor_is_faster(r, awaited, commit_ms, 2 * write_ms > commit_ms)) {
         commit_ms = 0;
     }
-    if (!successor_is_faster(r, raftlog_persisted_index(r->log) + 1, write_ms,
-                             true)) {
+    if (!successor_is_faster(r, written, write_ms, true)) {
         write_ms = 0;
     }
     return (struct handover_facts){
@@ -221,6 +224,8 @@ static void watch_log(struct replica *r)
     raftlog_get_stats(r->log, &log);
     standstill_update(&r->handover.persisted, index,
                       !log.no_space && index < raftlog_last_index(r->log),
+                      replica_now(r));
+    standstill_update(&r->handover.read, r->apply.index, r->apply.reading,
                       replica_now(r));
 }
 

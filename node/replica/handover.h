@@ -5,7 +5,7 @@
  * these reasons counts:
  *   stuck       no probe has reached a majority for three election timeouts,
  *               but a majority works without this node
- *   disk_stall  a write to its log has taken three election timeouts, and a
+ *   disk_stall  an access to its log has taken three election timeouts, and a
  *               majority without it is far faster (successor_is_faster)
  *   stuck       it has committed nothing for three election timeouts, and
  *               another voter reaches a majority that is far faster
@@ -55,8 +55,9 @@ struct handover_facts {
      * progress (pulse.h). */
     uint64_t timeout_ms, grace_ms;
     uint64_t led_ms; /* since its election */
-    /* The age of the write in progress, and how long the commit index has stood
-     * still. Each is 0 unless another leader would be far faster. */
+    /* The age of the log's write or read in progress, and how long the commit
+     * index has stood still. Each is 0 unless another leader would be far
+     * faster. */
     uint64_t write_ms, commit_ms;
     uint64_t full_ms, slow_ms; /* how long it has been full, and slow */
     struct sickness sickness;
@@ -82,6 +83,7 @@ struct handover {
     uint32_t placed_us;    /* its commit time then, or SICKNESS_UNKNOWN */
     uint64_t space_ms;     /* when it last could have led with space */
     struct standstill persisted;
+    struct standstill read; /* the applied index, during a read of the log */
 };
 
 /* Apply the rules; this has no side effects. */

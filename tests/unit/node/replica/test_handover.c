@@ -586,6 +586,20 @@ static void test_handover_leader_that_commits_nothing_is_stalled(void **state)
     harness_close(&s);
 }
 
+/* All entries are persisted, so no write shows that the disk hangs. */
+static void test_handover_leader_whose_read_hangs_is_replaced(void **state)
+{
+    (void)state;
+    lead(LEVEL_7);
+    assert_stays(6 * SECOND);
+    s.r->apply.reading = true;
+    assert_stays(SECOND / 2);
+    assert_in_range(run(2 * SECOND), 1, SECOND);
+    assert_announced(HANDOVER_DISK_STALL, SICKNESS_NONE, false);
+    s.r->apply.reading = false;
+    harness_close(&s);
+}
+
 /* A report of release 0.7 has no flags. */
 static void
 test_handover_follower_learns_of_a_stall_from_its_leader(void **state)
@@ -689,6 +703,7 @@ int main(void)
         cmocka_unit_test(test_handover_restarted_voter_ranks_above_priority_0),
         cmocka_unit_test(test_handover_request_for_the_leader_places_it),
         cmocka_unit_test(test_handover_leader_that_commits_nothing_is_stalled),
+        cmocka_unit_test(test_handover_leader_whose_read_hangs_is_replaced),
         cmocka_unit_test(
             test_handover_follower_learns_of_a_stall_from_its_leader),
         cmocka_unit_test(test_handover_follower_campaigns_after_a_resignation),
