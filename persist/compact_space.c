@@ -30,7 +30,7 @@ enum {
     /* On a full disk, even an idle log still accepts up to 4 MiB of data. */
     RESERVE_BYTES_MIN = 8 * 1024 * 1024,
     LAST_BYTES = 2 * 1024 * 1024,    /* of a small disk; they are never lent */
-    LARGE_SPARE_BYTES = 1024 * 1024, /* beside the file of a large entry */
+    LARGE_SPARE_BYTES = 1024 * 1024, /* free after the file of an entry */
     PROBE_PAUSE_S_MAX = 64,
     PLENTY = 4 /* the reserve grows by at most this part of the free space */
 };

@@ -42,7 +42,7 @@ for program in *.c; do
         gcc -Wall -Wextra -std=c99 -g -O2 -pthread -Werror "$@" "$program" \
             $(pkg-config --cflags concordkv-persist) $libs -o "$name"
         mkdir "$dir/run-$name"
-        # A user runs the program beside its file, under the source's name.
+        # A user runs the program next to its file, under the source's name.
         cp "$name" "$dir/run-$name/${program%.c}"
         (cd "$dir/run-$name" && LD_LIBRARY_PATH="$lib" "./${program%.c}") || {
             echo "$name failed"
