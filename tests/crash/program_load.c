@@ -20,6 +20,18 @@ static uint64_t bytes_after(uint64_t seq)
     return bytes;
 }
 
+/* The same without what compresses well: the values of a batch are equal. */
+static uint64_t distinct_bytes_after(uint64_t seq)
+{
+    uint64_t bytes = 0;
+    while (seq < p->last) {
+        const struct op *op = &world->ops[++seq];
+        bool has_value = (~op->deletions & ((2U << op->n_more) - 1)) != 0;
+        bytes += has_value ? map_stamp_bytes(op->stamp) : 0;
+    }
+    return bytes;
+}
+
 /* Returns the size of the log that waits for a compaction. */
 static uint64_t write_for_a_tick(unsigned value_bytes)
 {
@@ -35,7 +47,7 @@ static uint64_t write_for_a_tick(unsigned value_bytes)
     if (is_verbose) {
         printf("%8" PRIu64 " %" PRIu64 " bytes wait\n", p->last, waiting);
     }
-    EXPECT(stats.total_log_size >= waiting / 2); /* it may be compressed */
+    EXPECT(stats.total_log_size >= distinct_bytes_after(stats.compact_seq) / 2);
     return waiting;
 }
 
