@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "dropin/child.h"
+#include "dropin/cluster_pause.h"
 #include "dropin/growth.h"
 #include "dropin/restore.h"
 #include "dropin/volume.h"
@@ -177,12 +178,17 @@ static int install(const struct hand_back *h, struct err_info *info)
 static int write_files(const struct hand_back *h, char **options,
                        struct err_info *info)
 {
-    int rc = export_rdb(h, options, info);
+    int rc = h->is_from_cluster ? cluster_pause(info) : 0;
 
+    rc = rc != 0 ? rc : export_rdb(h, options, info);
     rc = rc != 0 || !h->writes_aof ? rc : copy_as_aof(h, info);
     rc = rc != 0 ? rc : install(h, info);
     (void)file_unlink(h->rdb);
     (void)file_unlink(h->aof);
+    /* After an earlier success, Redis can still start on that export. */
+    if (rc != 0 && h->is_from_cluster && !volume_has(h->volume.returned)) {
+        cluster_unpause();
+    }
     return rc != 0 || !h->is_from_cluster ? rc
                                           : growth_forget(h->volume.node, info);
 }

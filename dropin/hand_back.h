@@ -4,8 +4,9 @@
  * The node keeps its data. If Redis then writes its files, the next start
  * imports them; otherwise the node serves again. If the data had moved to a
  * cluster, the file that records this (growth.h) is deleted, so the next start
- * imports in any case. A failure or a kill changes no data, and the command can
- * be repeated. */
+ * imports in any case. The writes of that cluster are paused before the export,
+ * and stay paused unless the command fails. A failure or a kill changes no
+ * data, and the command can be repeated. */
 #ifndef DROPIN_HAND_BACK_H
 #define DROPIN_HAND_BACK_H
 

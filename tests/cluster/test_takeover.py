@@ -453,6 +453,30 @@ class Takeover(unittest.TestCase):
         del self.env['CONCORDKV_ENDPOINTS'], self.env['CONCORDKV_JOIN']
         self.assertEqual(self.jobs(*AOF), ['a', 'b', 'c'])
 
+    def test_cluster_that_goes_back_acknowledges_no_later_write(self):
+        cluster = self.enterContext(Cluster(CTL, PROGRAM, 3)).start()
+        *others, lost = cluster.nodes
+        self.env['CONCORDKV_ENDPOINTS'] = ','.join(node.address for node in cluster.nodes)
+        self.jobs()
+        self.node.stop()
+        lost.stop()
+        self.assertIn('name only the others', self.to_redis(code=1))
+        self.env['CONCORDKV_ENDPOINTS'] = ','.join(node.address for node in others)
+        self.assertIn('cannot export', self.to_redis('--no-such-option', code=1))
+        clients = [self.enterContext(Connection(node.port)) for node in others]
+        for client in clients:
+            client.call('RPUSH', 'jobs', 'a')
+
+        self.assertIn('CLIENT UNPAUSE', self.to_redis())
+        for client, node in zip(clients, others):
+            self.assertRaises(OSError, client.call, 'PING')
+            self.enterContext(Connection(node.port)).send(['RPUSH', 'jobs', 'late'])
+            until(lambda: int(node.info()['blocked_clients']) == 1, 'the write is held')
+        self.assertEqual(others[0].call('LRANGE', 'jobs', 0, -1), ['a', 'a'])
+        self.assertEqual(self.jobs_in_redis(push='b'), ['a', 'a'])
+        Ctl(CTL, at=others)('exec CLIENT UNPAUSE')
+        until(lambda: others[0].call('LLEN', 'jobs') == 4, 'the advice ends the pause')
+
     def test_first_start_is_never_empty_next_to_data(self):
         self.in_redis('RPUSH jobs a', options=AOF)
         self.refused('set appendonly yes to import it')
