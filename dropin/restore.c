@@ -86,7 +86,7 @@ static int lock_folder(struct restore *r, struct err_info *info)
     return 0;
 }
 
-/* Members, and services of release 0.7, lock only their data directory. */
+/* A member locks only its data directory. */
 static int lock_volume(struct restore *r, struct err_info *info)
 {
     struct file *node = NULL;

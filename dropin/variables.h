@@ -4,9 +4,8 @@
  * nothing.
  *
  * Bitnami's settings become directives if the command or the volume is
- * Bitnami's. Otherwise a setting without effect stops a first start if it risks
- * data or access. A later start only warns, because release 0.7 may have served
- * that data. */
+ * Bitnami's. Otherwise a setting without effect stops the start if it risks
+ * data or access. */
 #ifndef DROPIN_VARIABLES_H
 #define DROPIN_VARIABLES_H
 

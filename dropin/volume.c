@@ -91,7 +91,7 @@ static void mark_original(const char *dir, const char *path)
     }
 }
 
-/* Releases up to 1.1 need the line "adopted", and write no line "retired". */
+/* The line "adopted" is required but unused; the line "retired" is optional. */
 bool volume_load_names(const char *dir, struct volume_names *out)
 {
     char path[FILE_PATH_MAX];
@@ -358,7 +358,7 @@ enum volume_origin volume_rdb_origin(const struct volume *v)
     if (names.born > names.modified && rdb.born > rdb.modified) {
         return ORIGIN_UNKNOWN;
     }
-    /* A salvage makes a node without a record, as did release 0.7. */
+    /* A node can lack the record, for example after a salvage. */
     if (record.changed == 0 &&
         (v->rdb.state == SOURCE_IMPORTED ||
          rdb.changed < times_of(v->node, "identity").changed)) {

@@ -56,7 +56,7 @@ static int refuse_file(void *ctx, const char *name)
     return strcmp(name, "incoming") == 0 ? 0 : ERR_EXISTS;
 }
 
-/* Version 0.2 gave a chain its number before it had a state. */
+/* In format 1, a chain can have its number before it has a state. */
 static bool has_no_state(const char *chain)
 {
     return file_list(chain, refuse_file, NULL) == 0;

@@ -3,7 +3,7 @@
  * A history is a folder history-<time>-<random> with the snapshot chains
  * (archive.h) and the log (log_dir.h) of one cluster. An empty directory gets a
  * new history, so its files never have the names of earlier ones in an off-site
- * copy. Releases up to 0.4 wrote into the directory itself; that history is the
+ * copy. Format 1 has its files in the directory itself; that history is the
  * oldest, named "top".
  *
  * If the directory is rolled back to an earlier time, a new history succeeds

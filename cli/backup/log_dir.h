@@ -4,7 +4,7 @@
  *   <hour>/<name>.lz4    a round (log_file.h) or a pack (log_pack.h)
  *   END                  a file without entries: how far the log goes
  *   END-<index>-<time>   the END at a start, a stop, a gap or an idle upload
- *   LINKED               a symbolic link leads to the folder (layout.h)
+ *   LINKED               a symbolic link has led to the folder (layout.h)
  *   *.tmp                files that are being written
  *
  * A mark is a file END or END-*.
@@ -25,7 +25,7 @@ enum { LOG_DIR_HOUR_SIZE = sizeof "2026-12-26T12" };
  * A mark that is a stub has only its index and time. */
 #define LOG_DIR_STUB ".stub"
 
-/* <first>-<last>[-<since>-<until>][.pack].lz4; release 0.4 wrote no times. */
+/* <first>-<last>[-<since>-<until>][.pack].lz4; format 1 has no times. */
 struct log_name {
     uint64_t first, last, since_ms, until_ms;
     bool is_pack;

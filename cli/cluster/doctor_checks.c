@@ -246,7 +246,7 @@ static void check_memory(struct doctor *d)
     }
 }
 
-/* Return a number of INFO that older releases lack; then it is 0. */
+/* Return a number of INFO that a node can omit; then it is 0. */
 static double optional_field(const struct doctor *d, const char *name)
 {
     char text[INFO_TEXT_MAX];

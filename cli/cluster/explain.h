@@ -2,8 +2,7 @@
  * and the last change of the leader. No state and no I/O.
  *
  * The functions that return bool write `out` only if they return true, which
- * means that there is something to report. Nodes before release 0.7 report
- * nothing. */
+ * means that there is something to report. */
 #ifndef CLI_CLUSTER_EXPLAIN_H
 #define CLI_CLUSTER_EXPLAIN_H
 

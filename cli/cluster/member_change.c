@@ -72,7 +72,7 @@ int member_call_ask(struct member_call *c, const char *address)
 {
     const char *args[] = {"CONCORDKV", "MEMBER", "FIND", address};
     if (address != NULL) {
-        /* Ignore an error, because release 0.2 has no MEMBER FIND. */
+        /* After an error, the list below only lacks that node. */
         (void)call(c, CLIENT_READ, args, 4);
     }
     return members_ask(&c->in->endpoints, c->deadline_ms, &c->view, &c->members,

@@ -35,7 +35,7 @@ const struct member *members_at(const struct members *m, const char *address,
 /* The only waiting node with this id, or with any (0); NULL: none or several.
  */
 const struct member *members_only_waiting(const struct members *m, uint64_t id);
-/* The member that release 0.2 may have put in the place of this one. */
+/* The member with a plain id, such as 102 for 2, that may have replaced it. */
 const struct member *members_successor(const struct members *m, uint64_t id);
 bool member_is_waiting(const struct member *m);
 bool member_is_learner(const struct member *m);

@@ -8,7 +8,7 @@
 
 enum figure { BASES, DELTAS, LOG_WRITTEN, LOG_USED, N_FIGURES };
 
-/* False for an old release, or for a user who may not call INFO. */
+/* False for a user who may not call INFO. */
 static bool ask_figures(const struct invocation *in,
                         const struct endpoint *node, uint64_t bytes[N_FIGURES])
 {

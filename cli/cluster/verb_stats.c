@@ -19,9 +19,8 @@ enum { N_USUAL_TABLES = 3 }; /* as text, the others need --bytes */
 enum metric_kind {
     METRIC_TEXT,
     METRIC_VALUE,
-    METRIC_TOTAL, /* a value that nodes of older releases do not report */
-    METRIC_RATE,  /* per second */
-    METRIC_MEAN,  /* of what a histogram counted between the samples */
+    METRIC_RATE, /* per second */
+    METRIC_MEAN, /* of what a histogram counted between the samples */
     METRIC_P50,
     METRIC_P99,
     METRIC_MAX
@@ -93,43 +92,43 @@ static const struct stats_table {
        "compaction_saved_bytes"}}},
     {"log_bytes",
      "Bytes written to the log",
-     {{{"log_raw_bytes", "RAW", COLUMN_BYTES}, METRIC_TOTAL, "log_raw_bytes"},
+     {{{"log_raw_bytes", "RAW", COLUMN_BYTES}, METRIC_VALUE, "log_raw_bytes"},
       {{"log_stored_bytes", "STORED", COLUMN_BYTES},
-       METRIC_TOTAL,
+       METRIC_VALUE,
        "log_stored_bytes"},
       {{"log_padding_bytes", "PADDING", COLUMN_BYTES},
-       METRIC_TOTAL,
+       METRIC_VALUE,
        "log_padding_bytes"},
       {{"log_zeroed_bytes", "ZEROED", COLUMN_BYTES},
-       METRIC_TOTAL,
+       METRIC_VALUE,
        "log_zeroed_bytes"}}},
     {"snapshot_bytes",
      "Bytes written to snapshots, raw and stored",
      {{{"snapshot_base_raw_bytes", "BASES", COLUMN_BYTES},
-       METRIC_TOTAL,
+       METRIC_VALUE,
        "snapshot_base_raw_bytes"},
       {{"snapshot_base_stored_bytes", "STORED", COLUMN_BYTES},
-       METRIC_TOTAL,
+       METRIC_VALUE,
        "snapshot_base_stored_bytes"},
       {{"snapshot_delta_raw_bytes", "DELTAS", COLUMN_BYTES},
-       METRIC_TOTAL,
+       METRIC_VALUE,
        "snapshot_delta_raw_bytes"},
       {{"snapshot_delta_stored_bytes", "STORED", COLUMN_BYTES},
-       METRIC_TOTAL,
+       METRIC_VALUE,
        "snapshot_delta_stored_bytes"},
       {{"snapshot_merge_raw_bytes", "MERGES", COLUMN_BYTES},
-       METRIC_TOTAL,
+       METRIC_VALUE,
        "snapshot_merge_raw_bytes"},
       {{"snapshot_merge_stored_bytes", "STORED", COLUMN_BYTES},
-       METRIC_TOTAL,
+       METRIC_VALUE,
        "snapshot_merge_stored_bytes"}}},
     {"backup_bytes",
      "Bytes sent to backups",
      {{{"backup_raw_bytes", "RAW", COLUMN_BYTES},
-       METRIC_TOTAL,
+       METRIC_VALUE,
        "backup_raw_bytes"},
       {{"backup_sent_bytes", "SENT", COLUMN_BYTES},
-       METRIC_TOTAL,
+       METRIC_VALUE,
        "backup_sent_bytes"}}}};
 
 /* A number of a field: its value, or the part "p99=" of a histogram. */
@@ -165,9 +164,11 @@ static double mean_between(const struct answer *now, const struct answer *old,
 static double evaluate(const struct metric *m, const struct answer *now,
                        const struct answer *old)
 {
-    static const char *const parts[] = {
-        [METRIC_VALUE] = "",   [METRIC_TOTAL] = "",    [METRIC_RATE] = "",
-        [METRIC_P50] = "p50=", [METRIC_P99] = ",p99=", [METRIC_MAX] = ",max="};
+    static const char *const parts[] = {[METRIC_VALUE] = "",
+                                        [METRIC_RATE] = "",
+                                        [METRIC_P50] = "p50=",
+                                        [METRIC_P99] = ",p99=",
+                                        [METRIC_MAX] = ",max="};
     if (m->kind == METRIC_MEAN) {
         return mean_between(now, old, m->field);
     }
@@ -183,8 +184,7 @@ static void list_metric(struct listing *l, const struct metric *m,
                         const struct answer *now, const struct answer *old)
 {
     char text[100];
-    if (now->reply == NULL || old->reply == NULL ||
-        (m->kind == METRIC_TOTAL && !has_field(now, m->field))) {
+    if (now->reply == NULL || old->reply == NULL) {
         listing_none(l);
     } else if (m->kind == METRIC_TEXT) {
         listing_text(l,

@@ -16,18 +16,12 @@ enum { RECENT_CHANGE_S = 3600 }; /* status explains such a change */
 
 static struct verdict verdict; /* large */
 
-/* The leader decides, but one of release 0.3 reports no level. Without a
- * leader, a restarted node has not yet applied its level. */
+/* Without a leader, a restarted node has not yet applied its level. */
 static void report_held_level(const struct cluster_view *view)
 {
-    const struct node_info *info = NULL;
-    for (size_t i = 0; i < view->n_nodes; i++) {
-        if (info_has(&view->nodes[i].info, INFO_level) &&
-            (info == NULL || (int)i == view->leader)) {
-            info = &view->nodes[i].info;
-        }
-    }
-    if (view->leader >= 0 && info != NULL && info->level_held_by != 0) {
+    const struct node_info *info =
+        view->leader >= 0 ? &view->nodes[view->leader].info : NULL;
+    if (info != NULL && info->level_held_by != 0) {
         verb_fail(0,
                   "node %" PRIu64 " holds the feature level at %" PRIu64
                   " (%s); see docs/UPGRADING.md",

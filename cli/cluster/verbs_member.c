@@ -149,7 +149,8 @@ static int demote(struct member_call *c, uint64_t id)
 }
 
 /* To remove a node that is no member is no error, so that it can be repeated.
- * But its machine may be a member under the id that release 0.2 gave it. */
+ * But its machine may be a member under a higher plain id (members_successor).
+ */
 static int remove_member(struct member_call *c, uint64_t id)
 {
     int code = member_call_ask(c, NULL);

@@ -12,8 +12,7 @@ struct voters_fault {
 };
 
 /* Describe the cut link with this index, from 0; false after the last. A link
- * is cut if both voters are reachable, but one does not hear the other. Nodes
- * before release 0.7 report no links. */
+ * is cut if both voters are reachable, but one does not hear the other. */
 bool voters_cut_link(const struct cluster_view *view, size_t index,
                      struct voters_fault *out);
 

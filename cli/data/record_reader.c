@@ -184,9 +184,9 @@ static bool is_first_by_guess(const struct record_reader *r)
            r->hints.header == DETECT_HEADER_AUTO;
 }
 
-/* A spreadsheet saves an empty row as tabs alone. But release 0.4 exports the
- * empty key with an empty value as one tab, in the first line and without CR.
- * That line is a record, as is any single tab with --format tsv. */
+/* A spreadsheet saves an empty row as tabs alone. But a stored export can have
+ * the empty key with an empty value as one tab, in the first line and without
+ * CR. That line is a record, as is any single tab with --format tsv. */
 static bool is_empty_row(const struct record_reader *r, const char *line,
                          size_t size)
 {

@@ -94,8 +94,8 @@ static void replace_earlier(struct upload *u, const struct command_spool *p,
     int n = sizeof args / sizeof *args;
     struct buffer earlier = {0};
 
-    /* Invert the checksum, because release 0.6 uses the plain one to name its
-     * temporary key. */
+    /* Invert the checksum, because a stored temporary key can have the plain
+     * one in its name. */
     set_name(&u->note, p, ~p->sum);
     (void)number_format(text, (int64_t)tag);
     (void)number_format(keep, u->transfer->timeout_ms + KEEP_MS);

@@ -71,7 +71,7 @@ static int take_line(struct local_config *c, const char *name,
     } else if (strcmp(name, "gateway-port") == 0) {
         bad = text_parse_count(value, 1, 65535, &c->gateway_port);
     } else if (strcmp(name, "binary") == 0 ||
-               strcmp(name, "server") == 0) { /* of release 0.1 */
+               strcmp(name, "server") == 0) { /* stored files have both */
         return take_text(c->binary, sizeof(c->binary), name, value, info);
     } else if (strcmp(name, "extra") == 0 && c->n_extra < LOCAL_EXTRA_MAX) {
         return take_text(c->extra[c->n_extra++], LOCAL_EXTRA_BYTES_MAX, name,

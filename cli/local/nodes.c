@@ -68,7 +68,7 @@ int local_choose_node(const struct invocation *in, const struct local *l,
     if (code != EXIT_CODE_OK) {
         return verb_fail(code, "%s", info.message);
     }
-    /* Release 0.2 gave the replacement of node 2 the id 102. */
+    /* With plain ids, the replacement of node 2 has the id 102. */
     *node = (view.nodes[view.leader].info.node_id - 1) % 100 + 1;
     return *node >= 1 && *node <= l->config.n_nodes
                ? EXIT_CODE_OK

@@ -97,9 +97,7 @@ int move_call(struct move *m, const char *verb, unsigned n_numbers,
     if (code != EXIT_CODE_OK) {
         t->info = why;
         if (strstr(why.message, "unknown command") != NULL) {
-            move_fail(m, code,
-                      "--endpoints must name a cluster of ConcordKV 0.4 or "
-                      "later");
+            move_fail(m, code, "--endpoints must name a cluster of ConcordKV");
         }
     } else if (!parse_state(&m->state, reply)) {
         code = move_fail(m, EXIT_CODE_REFUSED,

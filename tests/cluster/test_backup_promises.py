@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Backup scripts of earlier releases keep working, and a backup directory has a format number.
+"""The paths, links and format number of a backup directory, and uploads with --exec.
 Arguments: concordctl, concordkv, names of tests. Needs cc."""
 import json
 import os
@@ -61,54 +61,46 @@ class BackupPromises(unittest.TestCase):
     def restored_keys(self, source, *words):
         return json.loads(self.restore(source, *words).stdout)['keys']
 
+    def add_links(self):
+        """Give the directory the links that stored backups have."""
+        history, = self.dir.glob('history-*')
+        (history / 'log/LINKED').touch()
+        for name in 'log', 'chain-0001':
+            (self.dir / name).symlink_to(f'{history.name}/{name}')
+
     def test_paths_without_a_history_lead_to_the_newest(self):
-        for _ in range(2):
-            self.follow()
-            self.stop()
-            history, = self.dir.glob('history-*')
-            for name in 'chain-0001/MANIFEST', 'log/END':
-                self.assertTrue((self.dir / name).samefile(history / name))
-            self.ctl('inspect snapshot', self.dir / 'chain-0001')
+        self.follow()
+        self.stop()
+        for has_links in False, True:
+            if has_links:
+                self.add_links()
+            self.assertEqual(self.restored_keys(self.dir / 'chain-0001'), 1)
             self.ctl('inspect log', self.dir / 'log')
             self.assertEqual(self.restore(self.dir).stderr, '')  # no second history
-            self.node.inline('FLUSHALL', 'SET first 1')  # the next state begins a chain
-            self.cluster.ctl('backup', self.dir)
-            for base in history.glob('chain-*/base-*'):
-                os.utime(base, (1, 1))
-            self.cluster.ctl('backup --keep 1', self.dir)
-            self.assertCountEqual(os.listdir(self.dir),
-                                  ['LOCK', 'MANIFEST', 'chain-0002', 'log', history.name])
-            shutil.rmtree(history)  # its links stay
+
+    def test_backup_with_links_is_continued_without_them(self):
+        self.follow()
+        self.stop()
+        names = sorted(os.listdir(self.dir))
+        for n_keys, back_up in enumerate((lambda: self.cluster.ctl('backup', self.dir),
+                                          lambda: (self.follow(), self.stop())), 2):
+            self.add_links()
+            self.node.call('SET', n_keys, 1)
+            back_up()
+            self.assertEqual(sorted(os.listdir(self.dir)), names)
+            self.assertEqual(self.restored_keys(self.dir), n_keys)
 
     def test_copy_through_the_links_is_no_later_history(self):
         self.follow()
         self.stop()
+        self.add_links()
         shutil.copytree(self.dir, self.copy)
         self.node.call('SET', 'second', 1)
         self.follow()
         self.stop()
+        self.add_links()
         shutil.copytree(self.dir / 'log', self.copy / 'log', dirs_exist_ok=True)
         self.assertEqual(self.restored_keys(self.copy), 1)
-
-    def test_exec_that_follows_links_keeps_the_top_of_its_bucket(self):
-        (self.dir / 'log').mkdir(parents=True)
-        self.follow()
-        self.stop()
-        self.dir.rename(self.copy)
-        self.node.call('SET', 'second', 1)
-        self.follow()
-        self.stop()
-        self.follow('--exec', 'cp -rL backup/. copy || true')  # temporary files can vanish
-        self.stop()
-        self.assertEqual(self.restored_keys(self.copy, '--history', 'top'), 1)
-        self.assertEqual(self.restored_keys(self.copy), 2)
-
-    def test_existing_log_gets_no_links(self):
-        for words in ['--exec', 'true'], []:
-            self.follow(*words)
-            self.stop()
-            self.cluster.ctl('backup', self.dir)
-            self.assertFalse(any(path.is_symlink() for path in self.dir.iterdir()))
 
     def test_link_of_the_user_is_part_of_the_backup(self):
         self.copy.mkdir()

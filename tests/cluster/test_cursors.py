@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """Cursors fit the numbers in which applications keep them, and stop no job.
-tests/releases/scans.py has the cases with an older release. Arguments: concordctl concordkv."""
+Arguments: concordctl concordkv."""
 import unittest
 
 from testbed import Cluster, Connection, Refusal, take_programs, until

@@ -426,7 +426,7 @@ class Follow(unittest.TestCase):
         copy, names, moments = self.c.dir / 'copy', [], []
         copy.mkdir()
         add = f'tar -cC $BACKUP_DIR -T $BACKUP_NEW | tar -xC {copy} --skip-old-files'
-        (self.dir / 'log').mkdir(parents=True)  # as in release 0.4
+        (self.dir / 'log').mkdir(parents=True)  # format 1
         for n_keys in 3, 2, 1:
             node.stop()
             shutil.rmtree(node.dir)

@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
-"""Clients of a gateway that worked in release 0.4. Arguments: concordctl, concordkv."""
+"""A gateway returns the elements of a worker that may only pop.
+Arguments: concordctl, concordkv."""
 import struct
 import unittest
 

@@ -8,7 +8,7 @@ import socket
 import subprocess
 import unittest
 
-from testbed import WAIT_S, Cluster, Connection, DelayedPort, encode, take_programs, until
+from testbed import WAIT_S, Cluster, Connection, DelayedPort, take_programs, until
 
 CTL, SERVER = take_programs()
 os.environ['CONCORDKV_ELECTION_TIMEOUT_MS'] = '2000'  # a busy machine causes no election
@@ -21,17 +21,17 @@ def text(i):
 
 
 class Relay(DelayedPort):
-    """Counts the bytes of both directions, and passes each piece through `change`."""
+    """Counts the bytes of both directions."""
 
-    def __init__(self, port, change=bytes):
-        self.sizes, self.change = [], change
+    def __init__(self, port):
+        self.sizes = []
         super().__init__(port, 0)
 
     def copy(self, source, sink):
         with contextlib.suppress(OSError):
             while data := source.recv(1 << 20):
                 self.sizes.append(len(data))
-                sink.sendall(self.change(data))
+                sink.sendall(data)
         with contextlib.suppress(OSError):
             sink.shutdown(socket.SHUT_RDWR)
 
@@ -79,19 +79,12 @@ class Links(unittest.TestCase):
         self.assertLess(self.share(), 0.5)
 
 
-def as_release_0_6(data):
-    """Give a request for LZ4 one more argument, so that the node refuses it as 0.6 does."""
-    if data.endswith(b'$3\r\nLZ4\r\n'):
-        return encode('CONCORDKV', 'BACKUP', 'LOG', 1, 0, 'LZ4', 'more')
-    return data
-
-
 class Backup(unittest.TestCase):
-    def share(self, change=bytes):
+    def share(self):
         """Follow the writes; return the bytes on the network for each byte of the values."""
         c = self.enterContext(Cluster(CTL, SERVER, 1))
         node, folder = c.nodes[0], c.dir / 'backup'
-        relay = self.enterContext(Relay(node.port, change))
+        relay = self.enterContext(Relay(node.port))
         node.options += ['--advertise-client', relay.address]
         c.start()
         tool = c.ctl.start('backup --follow --every 200ms', folder, at=[relay.address],
@@ -126,9 +119,6 @@ class Backup(unittest.TestCase):
 
     def test_backup_gets_compressed_entries(self):
         self.assertLess(self.share(), 0.5)
-
-    def test_backup_of_an_older_node_gets_plain_entries(self):
-        self.assertGreater(self.share(as_release_0_6), 1)
 
 
 unittest.main()

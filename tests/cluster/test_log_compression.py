@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Compressed logs with real nodes. tests/releases/old_log.py has the cases with release 0.6.
+"""Compressed logs with real nodes.
 Arguments: concordctl concordkv."""
 import json
 import unittest

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Programs and set-ups that an earlier release served keep working.
+"""Common programs and set-ups that a stricter rule could break.
 
 Arguments: concordctl, concordkv. The gateway is in the folder of concordkv."""
 import json

@@ -270,19 +270,7 @@ class Advice(Case):
         self.c.ctl('backup', self.dir)
         new = self.start()
         node = new.nodes[0]
-
-        def restart(*options):
-            node.stop()
-            shutil.rmtree(node.dir)
-            node.start(*options)
-            new.start()
-
-        restart('--feature-level-max', 5)
-        said = self.restore('--dry-run', into=new, code=3)
-        self.assertIn('no --feature-level-max', said)
-        self.restore(*self.advice(r'only the keys with (.*)', said), into=new)
-        self.check_users(new)
-        restart('--memory-max', '2m')
+        node.call('CONFIG', 'SET', 'memory-max', '2m')
         size, = self.advice(r'about (\d+) MiB.*raise --memory-max', self.restore(into=new, code=3))
         node.call('CONFIG', 'SET', 'memory-max', f'{size}m')
         self.restore(into=new)

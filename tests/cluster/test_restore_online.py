@@ -221,13 +221,6 @@ class Online(unittest.TestCase):
         self.cluster.ctl.finish(follower, 130)
         self.assertIn('middle of a restore', self.output_of('verify', half))
 
-    def test_lower_feature_level_is_rejected_also_in_a_dry_run(self):
-        node = self.start(1, '--feature-level-max', '5')
-        for words in [], ['--dry-run']:
-            self.assertIn('feature level', self.restore(*words, code=3))
-        self.restore('--match', '*')
-        self.check_keys(node)
-
     def test_revisions_exceed_those_of_a_clock_that_was_ahead(self):
         node = self.start()
         node.call('IMPORT', 'RESTORE', 0, 1, 0, LATER)

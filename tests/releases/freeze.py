@@ -286,8 +286,7 @@ def check_files(top, expected):
         check_chain(top / name)
         check_log(top / name, set(expected['writes']) - only_in_limits)
     check_chain(next(top.glob('backup/history-*/chain-0001')))
-    assert any(top.glob('backup/MANIFEST/format-*')) and (top / 'backup/log/LINKED').exists()
-    assert (top / 'backup/log').is_symlink() and (top / 'backup/chain-0001').is_symlink()
+    assert any(top.glob('backup/MANIFEST/format-*'))
     # These commands precede the entries at the limits, so no snapshot covers those either.
     assert only_in_limits <= writes.of_entries(writes.entries_after_snapshot(CTL, top / 'limits/1'))
     return {name: state_hash(CTL, top / name)

@@ -119,9 +119,7 @@ def freeze(programs, top, scratch):
         scripts, restores = write_first_history(cluster, scratch / 'first')
         last = write_second_history(cluster, scratch / 'second', scripts)
     for name in 'first', 'second':
-        shutil.copytree(scratch / name, top / 'bucket', dirs_exist_ok=True,
-                        ignore=lambda folder, names: [
-                            name for name in names if (top / folder / name).is_symlink()])
+        shutil.copytree(scratch / name, top / 'bucket', dirs_exist_ok=True)
     assert len(list(top.glob('bucket/history-*'))) == 2
     ctl = programs / 'concordctl'
     for entries in (writes.entries_after_snapshot(ctl, top / 'rewound/1'),

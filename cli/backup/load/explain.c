@@ -20,7 +20,7 @@ void explain_warn(const struct catalog *c, const char *format, ...)
     verb_fail(0, "warning: %s", text);
 }
 
-/* Release 0.9 has trusted each new cluster that had enough keys. */
+/* Without a rank, a new cluster may be trusted only for its number of keys. */
 static void name_predecessor(const struct catalog *c, size_t chosen)
 {
     const struct catalog_history *h = &c->histories[chosen];
@@ -181,7 +181,7 @@ int explain_verdict(struct catalog *c, const struct plan_request *r,
                        c->source.dir, r->history);
     case PLAN_TOP_IS_LATER:
         return err_set(info, ERR_EXISTS,
-                       "%.300s has later writes from an older concordctl: give "
+                       "%.300s has later writes in backup format 1: give "
                        "--history top for those, or --history %s",
                        h->path, p->rival->name);
     case PLAN_UNREADABLE:

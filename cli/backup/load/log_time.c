@@ -7,7 +7,7 @@
 
 enum {
     TOLERANCE_MS = 1000,
-    /* A mark, and a file of release 0.4, record only the start of a round,
+    /* A mark, and a file of format 1, record only the start of a round,
      * which then waits up to this long for its node. */
     ROUND_MS = 5000
 };

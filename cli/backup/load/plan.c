@@ -216,7 +216,7 @@ bool plan_is_connected(const struct plan_request *r,
            memcmp(h->cluster_id, r->cluster_id, sizeof unknown) == 0;
 }
 
-/* Histories of release 0.9 have no rank, so there each doubt counts. */
+/* Among histories without a rank, each doubt counts. */
 bool plan_is_doubtful(const struct catalog *c, const struct catalog_history *h)
 {
     uint64_t doubted = 0, trusted = 0;

@@ -39,8 +39,8 @@ struct plan_need {
 enum plan_verdict {
     PLAN_LOAD,
     PLAN_NO_SUCH_HISTORY,
-    /* Release 0.4, which writes into the top of the directory, has written
-     * last; --history must choose. */
+    /* The last writes are in format 1, at the top of the directory;
+     * --history must choose. */
     PLAN_TOP_IS_LATER,
     PLAN_UNREADABLE,
     PLAN_IN_FUTURE,

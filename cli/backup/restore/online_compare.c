@@ -192,7 +192,8 @@ static void probe_elements(struct compare *c, const struct collection *value)
                   e.name);
         } else {
             probe(c, "HGET @ $", e.name);
-            if (c->online->move.transfer.client.info.level >= LEVEL_5) {
+            /* A Redis reports no level, and may lack this command. */
+            if (c->online->move.transfer.client.info.level != 0) {
                 probe(c, "HPEXPIRETIME @ FIELDS 1 $", e.name);
             }
         }

@@ -178,8 +178,8 @@ static bool has_zero(struct bytes b)
     return b.size > 0 && memchr(b.data, 0, b.size) != NULL;
 }
 
-/* A release before 1.2 would cut a key or value short at a zero byte. The old
- * identity, which would say whether there can be one, may be lost. */
+/* Only identity 3 allows a zero byte in a key or value. The old identity,
+ * which would say whether there can be one, may be lost. */
 static int choose_version(const char *folder, const char *name,
                           struct identity *id, struct err_info *info)
 {

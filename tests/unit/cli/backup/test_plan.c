@@ -284,7 +284,7 @@ static void test_plan_history_with_a_rank_wins_or_is_rejected(void **state)
         {"it is confirmed", "a1 40^ 5@2 9@30 | b10 3^ 5@9", NEWEST, 0},
         {"a later cluster without a rank", "a1 5@2 | b10 3^ 5@9 | c20 5@19",
          NEWEST, 2},
-        {"a doubt of release 0.9", "a1 5@2 | b10 D 5@9 | b20 6@19", NEWEST, -1},
+        {"a doubt without a rank", "a1 5@2 | b10 D 5@9 | b20 6@19", NEWEST, -1},
         {"a rank ends it", "a1 5@2 | b10 D 5@9 | b20 30^ 6@19", NEWEST, 2}};
     (void)state;
     for (size_t i = 0; i < COUNT(rows); i++) {

@@ -48,7 +48,7 @@ enum fake_fault {
     FAKE_CLUSTERDOWN,
     FAKE_NOSPACE,
     FAKE_REFUSE,
-    FAKE_OLD_NODE, /* a node of the cluster lacks ONCE */
+    FAKE_NO_ONCE, /* the server lacks ONCE */
     FAKE_GARBAGE,
     FAKE_INTERRUPT /* Ctrl-C for the whole process */
 };
@@ -378,8 +378,8 @@ static int fake_command(int node, const redisReply *command, char *out,
     case FAKE_REFUSE:
         n = snprintf(out, size, "-ERR value too large\r\n");
         break;
-    case FAKE_OLD_NODE:
-        n = snprintf(out, size, "-ERR a node runs an older version\r\n");
+    case FAKE_NO_ONCE:
+        n = snprintf(out, size, "-ERR unknown command 'ONCE'\r\n");
         break;
     case FAKE_GARBAGE:
         n = snprintf(out, size, "nonsense\r\n");

@@ -250,12 +250,12 @@ static void test_client_write_with_token_takes_effect_once(void **state)
 
 static void test_client_write_that_takes_no_token_is_sent_plainly(void **state)
 {
-    static const char *const errors[] = {
-        "ERR unknown command 'ONCE'", "ERR a node runs an older version",
-        "ERR the reply is too long for ONCE", "OOM command not allowed"};
+    static const char *const errors[] = {"ERR unknown command 'ONCE'",
+                                         "ERR the reply is too long for ONCE",
+                                         "OOM command not allowed"};
     (void)state;
     client.uses_once = true;
-    for (int i = 0; i < 4; i++) {
+    for (int i = 0; i < 3; i++) {
         fake.once_error = errors[i];
         assert_int_equal(incr(5000), 0);
         assert_int_equal(fake.number, i + 1);
@@ -263,13 +263,13 @@ static void test_client_write_that_takes_no_token_is_sent_plainly(void **state)
     /* The plain write is not repeated. */
     fake_add_fault(fake.n_commands + 2, FAKE_UNKNOWN_APPLIED);
     assert_int_equal(incr(5000), EXIT_CODE_UNKNOWN);
-    assert_int_equal(fake.number, 5);
+    assert_int_equal(fake.number, 4);
 }
 
 static void
 test_client_refusal_after_a_doubtful_try_decides_nothing(void **state)
 {
-    static const enum fake_fault faults[] = {FAKE_OLD_NODE, FAKE_NOSPACE,
+    static const enum fake_fault faults[] = {FAKE_NO_ONCE, FAKE_NOSPACE,
                                              FAKE_CLUSTERDOWN};
     (void)state;
     client.uses_once = true;
@@ -293,7 +293,7 @@ static void test_client_transaction_with_token_takes_effect_once(void **state)
     (void)state;
     client.uses_once = true;
     fake_add_fault(1, FAKE_DIE_AFTER);
-    fake_add_fault(2, FAKE_OLD_NODE);
+    fake_add_fault(2, FAKE_NO_ONCE);
     assert_int_equal(client_call_transaction(&client, commands, 2,
                                              clock_now_ms() + 5000, &reply,
                                              &info),

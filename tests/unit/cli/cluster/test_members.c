@@ -17,7 +17,7 @@ static void test_members_of_several_replies_are_merged(void **state)
         "raft_waiting0:id=3,address=c:1\r\n";
     static const char follower[] =
         "raft_server0:id=1,address=a:1,role=voter\r\n"
-        "raft_waiting0:id=103,address=c:1\r\n"
+        "raft_waiting0:id=3,address=c:1\r\n"
         "raft_waiting1:id=4,address=d:1\r\n";
     struct members m = {.n_items = 0};
     (void)state;
@@ -27,8 +27,7 @@ static void test_members_of_several_replies_are_merged(void **state)
     assert_int_equal(members_find(&m, 2)->match, 7);
     assert_string_equal(members_find(&m, 2)->role, "learner");
     assert_null(members_find(&m, 4)); /* it waits */
-    /* The second node knows of an earlier node 3. */
-    assert_int_equal(members_at(&m, "c:1", true)->id, 103);
+    assert_int_equal(members_at(&m, "c:1", true)->id, 3);
     assert_null(members_at(&m, "c:1", false));
 }
 

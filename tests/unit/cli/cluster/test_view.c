@@ -216,7 +216,7 @@ static void test_voters_link_that_one_end_misses_is_cut(void **state)
     struct cluster_view *view = view_make();
     struct info_voter *seen = view->nodes[2].info.voters;
     struct voters_fault fault;
-    assert_false(voters_cut_link(view, 0, &fault)); /* as before release 0.7 */
+    assert_false(voters_cut_link(view, 0, &fault));
     view->nodes[2].info.n_voters = 2;
     seen[0] = (struct info_voter){.id = 1, .state = "absent"};
     seen[1] = (struct info_voter){.id = 2, .state = "sick", .overdue_ms = 999};

@@ -314,7 +314,7 @@ static void test_import_refused_token_is_no_failure(void **state)
     (void)state;
     begin(300, 64);
     im.transfer.client.uses_once = true;
-    fake_add_fault(3, FAKE_OLD_NODE);
+    fake_add_fault(3, FAKE_NO_ONCE);
     import_run(&im);
     check_complete(300);
     assert_int_equal(im.transfer.n_outages, 0);
@@ -330,7 +330,7 @@ static void test_import_doubt_without_token_is_not_repeated(void **state)
     for (size_t i = 0; i < sizeof(faults) / sizeof(faults[0]); i++) {
         begin(9, 64);
         im.transfer.client.uses_once = true;
-        fake_add_fault(1, FAKE_OLD_NODE);
+        fake_add_fault(1, FAKE_NO_ONCE);
         fake_add_fault(1 + 4, faults[i]);
         assert_int_equal(import_run(&im), EXIT_CODE_UNKNOWN);
         assert_non_null(strstr(im.transfer.info.message, "no token"));
