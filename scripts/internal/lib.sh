@@ -54,9 +54,9 @@ await_apt() (
     return 1
 )
 
-# release_commit N: print the commit of the last release, or with 2 of the one before.
+# release_commit: print the commit of the last release.
 release_commit() {
-    commit=$(cat "$(printf '%s\n' tests/releases/*/commit | sort -rV | sed -n "$1p")")
+    commit=$(cat "$(printf '%s\n' tests/releases/*/commit | sort -V | tail -n 1)")
     git rev-parse -q --verify "$commit^{commit}" ||
         die "cannot find the release $commit in git; run 'git fetch --unshallow'"
 }

@@ -21,6 +21,23 @@ class ChangedTests(SmallTree):
                                        *(f'cluster/{name}' for name in 'abcdz')), 0, self.output)
             self.assertEqual(self.output.split(), [f'cluster/{name}' for name in wanted + 'z'])
 
+    def omit(self, entries):
+        self.write('tests/releases/differences.txt', f'A reason.\n{entries}')
+        for name in 'abc':
+            self.write(f'old/tests/cluster/{name}.py', 'def test_x(): def test_xy():')
+        return self.call('scripts/internal/omit-differences', 'old',
+                         *(f'cluster/{name}' for name in 'abc'))
+
+    def test_only_listed_differences_are_omitted(self):
+        self.assertEqual(self.omit('    a\n    b test_x\n'), 0, self.output)
+        self.assertEqual(self.output.split(), ['cluster/b', 'cluster/c'])
+        self.assertEqual([(self.tree / f'old/tests/cluster/{name}.py').read_text().count('def test')
+                          for name in 'bc'], [1, 2])
+
+    def test_difference_without_a_case_is_rejected(self):
+        for entry in '    d\n', '    a test_y\n':
+            self.assertEqual(self.omit(entry), 1, entry)
+
 
 if __name__ == '__main__':
     unittest.main()

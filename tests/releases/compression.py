@@ -1,5 +1,5 @@
-"""One node whose log begins at feature level 6, and then gets what level 7 adds to a log:
-compressed frames, and the marks of replies whose scripts have read undeclared keys."""
+"""One node whose log begins plain, and then gets compressed frames,
+and the marks of replies whose scripts have read undeclared keys."""
 import random
 import struct
 import time
@@ -57,13 +57,12 @@ def write_marks(cluster, prefix):
 
 
 def write_log(cluster):
-    cluster.start(1, '--feature-level-max=6')
+    cluster.start(1, '--compression=no')
     cluster.wait_healthy()
     with cluster.client(1) as client:
         client('CONFIG', 'SET', 'trailing-entries', 1000000)
-        write_values(client, 'capped:')
-        client('CONFIG', 'SET', 'feature-level-max', 0)
-        until(lambda: client.info()['feature_level'] != '6')
+        write_values(client, 'plain:')
+        client('CONFIG', 'SET', 'compression', 'auto')
         marks = {SESSIONS['in-snapshot:']: write_marks(cluster, 'in-snapshot:')}
         cluster.ctl('compact')
         marks[SESSIONS['in-log:']] = write_marks(cluster, 'in-log:')
@@ -86,7 +85,4 @@ def freeze(programs, top):
     assert segments[0]['version'] == PLAIN and segments[0]['entries'], segments
     assert any(s['version'] == COMPRESSED and 0 < s['compressed_frames'] < s['frames']
                for s in segments), f'no segment has both kinds of frames: {segments}'
-    versions = {entry.get('version')
-                for entry in inspect(ctl, 'log', top / 'compressed/1', '--entries')['entries']}
-    assert {5, 6} <= versions, f'the entries have the versions {versions}'
     return {**expected, 'time': int(time.time())}

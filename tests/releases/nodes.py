@@ -15,7 +15,7 @@ import testbed  # noqa: E402
 from testbed import WAIT_S, Node, Redis, Refusal, encode, until  # noqa: E402, F401
 
 HERE = Path(__file__).resolve().parent
-RELEASES = sorted(path.parent for path in HERE.glob('*/names.txt'))
+RELEASES = sorted(path.parent for path in HERE.glob('*/data.tar.xz'))
 CLIENT_PORT, PEER_PORT, HTTP_PORT = 16379, 17379, 18379
 REDIS_PORT = 16378
 INTERRUPTED = 99  # the exit code of odd_disk.c

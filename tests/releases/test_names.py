@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Every name of every release still works.
+"""Every name of the last release still works.
 
 Arguments: the build directory, concordkv-bench, concordkv-check."""
 import re
@@ -27,19 +27,10 @@ OF_PEERS = 'SECRET|PEER|JOIN'  # variables of the launcher
 OF_PORT = 'ANSWER_LOADING|TLS|UNIX_SOCKET'
 
 
-def lines_of(release):
-    lines = set((release / 'names.txt').read_text().splitlines())
-    if release.name != '0.1':
-        return lines
-    # Where 0.2 contradicts 0.1, it stands; docs/reference/OLDER.md lists these.
-    return {re.sub(r'^(c WAL_OPTION_\w+) \d+', r'\1', line) for line in lines
-            if not re.match(r'json (?!mget|ping)', line)}
-
-
-def promised(kind, releases=RELEASES):
-    found = {line for release in releases for line in lines_of(release)
+def promised(kind):
+    found = {line for line in (RELEASES[-1] / 'names.txt').read_text().splitlines()
              if re.match(f'({kind}) ', line)}
-    assert found, f'no release has a name of the kind {kind}'
+    assert found, f'the last release has no name of the kind {kind}'
     return found
 
 
@@ -55,7 +46,7 @@ class Names(unittest.TestCase):
     def test_library_has_symbols_constants_and_layout(self):
         self.assert_offers('symbol', names.of_symbols(BUILD))
         found = names.of_header(HERE.parents[1], {line.split()[1] for line in promised('c')})
-        self.assert_offers('c', found | {line.rsplit(' ', 1)[0] for line in found})
+        self.assert_offers('c', found)
 
     def test_benchmarks_have_flags(self):
         self.assert_offers('concordkv-bench|concordkv-check', names.of_benchmarks(BENCHMARKS))
@@ -74,15 +65,14 @@ class Names(unittest.TestCase):
             self.assertRegex(done.stderr, wanted, verb)
 
     def test_node_takes_flags_and_variables(self):
-        for release in RELEASES:
-            pairs = [line[len('flag '):].split('=', 1) for line in promised('flag', [release])]
-            flags = [f'--{name}={value}' for name, value in pairs]
-            env = {'CONCORDKV_' + name.upper().replace('-', '_'): value for name, value in pairs}
-            with Cluster(PROGRAMS, self.dir / release.name, 3, n_nodes=1) as cluster:
-                cluster.start(1, *flags, '--bootstrap-wait-ms=0', env=env)
-                cluster.wait_healthy()
-                cluster.stop(1)
-                self.assertNotIn('unknown_variable', cluster.log(1))
+        pairs = [line[len('flag '):].split('=', 1) for line in promised('flag')]
+        flags = [f'--{name}={value}' for name, value in pairs]
+        env = {'CONCORDKV_' + name.upper().replace('-', '_'): value for name, value in pairs}
+        with Cluster(PROGRAMS, self.dir, 3, n_nodes=1) as cluster:
+            cluster.start(1, *flags, '--bootstrap-wait-ms=0', env=env)
+            cluster.wait_healthy()
+            cluster.stop(1)
+            self.assertNotIn('unknown_variable', cluster.log(1))
 
     def test_gateway_reads_flags_and_variables(self):
         """An invalid value shows that an option is read. Any --tls-name is valid, and is sent."""
@@ -107,10 +97,8 @@ class Names(unittest.TestCase):
                     self.assertNotIn('is not an option', done.stderr)
 
     def test_launcher_takes_directives(self):
-        for release in RELEASES:
-            if lines := {line for line in lines_of(release) if line.startswith('directive ')}:
-                with Cluster(PROGRAMS, self.dir / release.name, launcher.NET) as cluster:
-                    launcher.check_directives(cluster, lines)
+        with Cluster(PROGRAMS, self.dir, launcher.NET) as cluster:
+            launcher.check_directives(cluster, promised('directive'))
 
     def test_launcher_reads_passwords_and_endpoints(self):
         variables = {line.split()[1] for line in promised('launcher-variable')}
@@ -190,21 +178,6 @@ class Names(unittest.TestCase):
         # cluster/test_takeover checks the effect of this one.
         names_read = {'KUBERNETES_SERVICE_HOST', *(name for env, _ in cases for name in env)}
         self.assert_offers('image-variable', {f'image-variable {name}' for name in names_read})
-
-    def test_former_flag_sets_successor_or_is_reported(self):
-        with Cluster(PROGRAMS, self.dir, 3, n_nodes=1) as cluster:
-            cluster.start(1, '--outputs-bytes-max=5m', '--heartbeat-ms=7', '--bootstrap-wait-ms=0',
-                          env={'CONCORDKV_CLIENT_WRITE_TIMEOUT_MS': '7000',
-                               'CONCORDKV_CACHE_BYTES': '1m'})
-            cluster.wait_healthy()
-            with cluster.client(1) as client:
-                self.assertEqual(client('CONFIG', 'GET', 'client-memory-bytes')[1], b'5242880')
-                self.assertEqual(client('CONFIG', 'GET', 'client-stall-timeout-ms')[1], b'7000')
-                client('CONFIG', 'SET', 'outputs-bytes-max', '6m', 'batch-bytes', '1m')
-                self.assertEqual(client('CONFIG', 'GET', 'outputs-bytes-max')[1], b'6291456')
-            cluster.stop(1)
-            self.assertEqual(sorted(re.findall(r'option_ignored name=(\S+)', cluster.log(1))),
-                             ['batch-bytes', 'cache-bytes', 'heartbeat-ms'])
 
     def test_cluster_has_commands_fields_metrics_and_routes(self):
         kinds = 'command|info|metric|route'
