@@ -7,6 +7,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include <openssl/evp.h>
+
 #include "util/ascii.h"
 #include "util/err.h"
 
@@ -152,58 +154,37 @@ char *text_escape(const void *data, size_t size)
     return fclose(out) == 0 ? text : NULL;
 }
 
-static const char base64_digits[] =
-    "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+/* Base64 is converted in pieces of this size, to need no allocation. */
+enum { PIECE_BYTES = 3 * 256, PIECE_DIGITS = 4 * 256 };
 
 void text_print_base64(FILE *out, const void *data, size_t size)
 {
-    const uint8_t *p = data;
-    for (size_t i = 0; i < size; i += 3) {
-        size_t n = size - i < 3 ? size - i : 3;
-        uint32_t v = (uint32_t)p[i] << 16;
-        v |= n > 1 ? (uint32_t)p[i + 1] << 8 : 0;
-        v |= n > 2 ? (uint32_t)p[i + 2] : 0;
-        putc(base64_digits[v >> 18], out);
-        putc(base64_digits[(v >> 12) & 63], out);
-        putc(n > 1 ? base64_digits[(v >> 6) & 63] : '=', out);
-        putc(n > 2 ? base64_digits[v & 63] : '=', out);
+    uint8_t digits[PIECE_DIGITS + 1];
+    for (size_t at = 0; at < size; at += PIECE_BYTES) {
+        int n = size - at < PIECE_BYTES ? (int)(size - at) : PIECE_BYTES;
+        n = EVP_EncodeBlock(digits, (const uint8_t *)data + at, n);
+        (void)fwrite(digits, 1, (size_t)n, out);
     }
-}
-
-static int base64_value(char c)
-{
-    const char *at = c == '\0' ? NULL : strchr(base64_digits, c);
-    return at == NULL ? -1 : (int)(at - base64_digits);
 }
 
 int text_decode_base64(char *data, size_t *size)
 {
-    size_t n = *size;
+    uint8_t bytes[PIECE_BYTES], digits[PIECE_DIGITS + 1];
     size_t to = 0;
-    size_t padding = 0;
-    if (n % 4 != 0) {
-        return ERR_INVALID;
-    }
-    while (padding < 2 && padding < n && data[n - 1 - padding] == '=') {
-        padding++;
-    }
-    n -= padding;
-    uint32_t bits = 0;
-    unsigned n_bits = 0;
-    for (size_t i = 0; i < n; i++) {
-        int v = base64_value(data[i]);
-        if (v < 0) {
+    for (size_t at = 0; at < *size; at += PIECE_DIGITS) {
+        bool is_last = *size - at <= PIECE_DIGITS;
+        int n_digits = is_last ? (int)(*size - at) : PIECE_DIGITS;
+        int n = EVP_DecodeBlock(bytes, (const uint8_t *)data + at, n_digits);
+        if (n > 0 && is_last) {
+            n -= (data[*size - 1] == '=') + (data[*size - 2] == '=');
+        }
+        /* OpenSSL also takes spaces, stray bits, and '=' in any place. */
+        if (n <= 0 || EVP_EncodeBlock(digits, bytes, n) != n_digits ||
+            memcmp(digits, data + at, (size_t)n_digits) != 0) {
             return ERR_INVALID;
         }
-        bits = ((bits << 6) | (uint32_t)v) & 0xffff;
-        n_bits += 6;
-        if (n_bits >= 8) {
-            n_bits -= 8;
-            data[to++] = (char)(uint8_t)(bits >> n_bits);
-        }
-    }
-    if ((bits & ((1u << n_bits) - 1)) != 0) {
-        return ERR_INVALID;
+        memcpy(data + to, bytes, (size_t)n);
+        to += (size_t)n;
     }
     *size = to;
     return 0;

@@ -112,12 +112,33 @@ static void test_text_base64_vectors_of_the_rfc_both_ways(void **state)
     }
 }
 
+static void test_text_base64_long_value_survives_both_ways(void **state)
+{
+    (void)state;
+    uint8_t data[1600];
+    for (size_t i = 0; i < sizeof(data); i++) {
+        data[i] = (uint8_t)(i * 7 + i / 256);
+    }
+    for (size_t size = 0; size <= sizeof(data); size++) {
+        struct printed coded;
+        printed_open(&coded);
+        text_print_base64(coded.out, data, size);
+        printed_end(&coded);
+        assert_int_equal(coded.size, (size + 2) / 3 * 4);
+        assert_int_equal(text_decode_base64(coded.text, &coded.size), 0);
+        assert_int_equal(coded.size, size);
+        assert_memory_equal(coded.text, data, size);
+        printed_free(&coded);
+    }
+}
+
 static void test_text_base64_malformed_is_refused(void **state)
 {
     (void)state;
-    static const char *const bad[] = {"Z",         "Zg",   "Zg=",     "Zh==",
-                                      "Zm9=",      "Z===", "====",    "Zm v",
-                                      "Zm9v\nZm9", "Z=m9", "Zg==Zg=="};
+    static const char *const bad[] = {
+        "Z",        "Zg",   "Zg=",      "Zh==",      "Zm9=",
+        "Z===",     "====", "Zm v",     "Zm9v\nZm9", "Z=m9",
+        "Zg==Zg==", "    ", "    Zm9v", "Zm9v----",  "Zg=A"};
     for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
         char text[16];
         size_t size = strlen(bad[i]);
@@ -170,6 +191,7 @@ int main(void)
         cmocka_unit_test(test_text_escape_round_trip_keeps_every_byte),
         cmocka_unit_test(test_text_unescape_wrong_escape_is_located),
         cmocka_unit_test(test_text_base64_vectors_of_the_rfc_both_ways),
+        cmocka_unit_test(test_text_base64_long_value_survives_both_ways),
         cmocka_unit_test(test_text_base64_malformed_is_refused),
         cmocka_unit_test(test_text_numbers_are_readable),
         cmocka_unit_test(test_text_parse_count_keeps_its_bounds),
