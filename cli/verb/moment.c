@@ -4,35 +4,40 @@
 #include <ctype.h>
 #include <stdbool.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 #include <time.h>
 
 #include "util/value.h"
 
-enum { TEXT_MAX = 80, UNSET = -1, HOUR_S = 3600 };
+enum { TEXT_MAX = 80, UNSET = -1, ZONE_S_MAX = 14 * 3600 };
 
-static const char *const months[] = {
-    "january", "february", "march",     "april",   "may",      "june",
-    "july",    "august",   "september", "october", "november", "december"};
-static const char *const weekdays[] = {"monday",   "tuesday", "wednesday",
-                                       "thursday", "friday",  "saturday",
-                                       "sunday"};
+/* The forms of strptime, for text in capitals. The first that matches is taken.
+ */
+static const struct date_form {
+    const char *form;
+    int days_back; /* from today; UNSET if the form does not say */
+} dates[] = {{"%Y-%m-%d", UNSET}, {"%Y/%m/%d", UNSET},
+             {"%d.%m.%Y", UNSET}, {"%a, %d %b %Y", UNSET},
+             {"%a %b %d", UNSET}, {"%b %d", UNSET},
+             {"TODAY", 0},        {"YESTERDAY", 1}};
+static const char *const times[] = {"%I:%M:%S %p", "%I:%M %p", "%I %p",
+                                    "%H:%M:%S", "%H:%M"};
 
 static const char unknown_form[] =
     "is not a time; write '2026-12-26 12:41:00', 2026-12-26T12:41:00Z, 12:41 "
     "or '10m ago'";
 
-/* The parts of a typed time. The fields from year to is_dst are UNSET if the
- * text lacks them. */
+/* The parts of a typed time. */
 struct parts {
-    int year, month, day, days_back;
-    int hour, is_pm;
-    /* Set if the text names the local zone, such as CET (0) or CEST (1). */
+    struct tm tm;
+    int ms;
+    int days_back; /* as in struct date_form */
+    /* UNSET unless the text names the local zone: CET (0) or CEST (1). */
     int is_dst;
-    int minute, second, ms;
-    bool has_weekday, has_zone;
-    int zone_s; /* the offset of the zone in seconds, positive east of UTC */
+    bool has_date, has_year, has_zone;
+    long zone_s; /* the offset of the zone, positive east of UTC */
 };
 
 uint64_t moment_now_ms(void)
@@ -58,29 +63,25 @@ char *moment_format(char out[MOMENT_TEXT_MAX], uint64_t ms)
     return out;
 }
 
-/* ---- words: each function advances *at, and returns whether it is valid ----
- */
+/* ---- the parts ---- */
 
 static size_t count_digits(const char *text)
 {
     return strspn(text, "0123456789");
 }
 
-static bool take_number(const char **at, size_t min, size_t max, int *out)
+/* If the text at *at begins with the form, advance *at and update tm. */
+static bool take(const char **at, const char *form, struct tm *tm)
 {
-    size_t n = count_digits(*at);
-    *out = 0;
-    for (size_t i = 0; i < n && i < max; i++) {
-        *out = *out * 10 + (*(*at)++ - '0');
+    struct tm changed = *tm;
+    const char *end = strptime(*at, form, &changed);
+    /* strptime can stop inside a number: "%d" takes the 4 of "41". */
+    if (end == NULL || count_digits(end) > 0) {
+        return false;
     }
-    return n >= min;
-}
-
-static bool take_char(const char **at, char c)
-{
-    bool found = **at == c;
-    *at += found;
-    return found;
+    *at = end;
+    *tm = changed;
+    return true;
 }
 
 /* Take an optional fraction of a second, and return it in milliseconds. Digits
@@ -97,139 +98,69 @@ static int take_fraction(const char **at)
     return ms;
 }
 
-static bool take_time(const char **at, struct parts *p)
-{
-    if (p->hour != UNSET || !take_number(at, 1, 2, &p->hour)) {
-        return false;
-    }
-    if (take_char(at, ':') && !take_number(at, 2, 2, &p->minute)) {
-        return false;
-    }
-    if (take_char(at, ':')) {
-        if (!take_number(at, 2, 2, &p->second)) {
-            return false;
-        }
-        p->ms = take_fraction(at);
-    }
-    return count_digits(*at) == 0;
-}
-
-/* Take a date such as 2026-12-26, 2026/12/26 or 26.12.2026. "1/2/2026" is
- * refused, because it has two meanings. */
 static bool take_date(const char **at, struct parts *p)
 {
-    size_t n = count_digits(*at);
-    char separator = (*at)[n];
-    bool ok = p->year == UNSET && p->month == UNSET && p->day == UNSET;
-    if (n == 4) {
-        ok = ok && take_number(at, 4, 4, &p->year) &&
-             take_char(at, separator) && take_number(at, 1, 2, &p->month) &&
-             take_char(at, separator) && take_number(at, 1, 2, &p->day);
-    } else {
-        ok = ok && take_number(at, 1, 2, &p->day) && take_char(at, '.') &&
-             take_number(at, 1, 2, &p->month) && take_char(at, '.') &&
-             take_number(at, 4, 4, &p->year);
-    }
-    return ok && count_digits(*at) == 0;
-}
-
-static bool is_meridiem(const char *text)
-{
-    text += strspn(text, " ");
-    return strncmp(text, "am", 2) == 0 || strncmp(text, "pm", 2) == 0;
-}
-
-static bool take_digits(const char **at, struct parts *p)
-{
-    size_t n = count_digits(*at);
-    const char *next = *at + n;
-    if (*next == ':' || is_meridiem(next)) {
-        return take_time(at, p);
-    }
-    if (*next != '\0' && strchr("-/.", *next) != NULL) {
-        return take_date(at, p);
-    }
-    return n == 4 ? p->year == UNSET && take_number(at, 4, 4, &p->year)
-                  : n <= 2 && p->day == UNSET && take_number(at, 1, 2, &p->day);
-}
-
-/* Take an offset such as +01, +0100 or +01:00, which may follow "UTC". */
-static bool take_zone(const char **at, struct parts *p)
-{
-    int sign = *(*at)++ == '-' ? -1 : 1, hours, minutes = 0;
-    bool ok = p->hour != UNSET && p->zone_s == 0 && count_digits(*at) != 3 &&
-              take_number(at, 1, 2, &hours) && hours <= 14;
-    if (ok && (take_char(at, ':') || count_digits(*at) > 0)) {
-        ok = take_number(at, 2, 2, &minutes) && minutes < 60;
-    }
-    if (ok) {
-        p->has_zone = true;
-        p->zone_s = sign * (hours * HOUR_S + minutes * 60);
-    }
-    return ok && count_digits(*at) == 0;
-}
-
-/* Find the name that begins with the word, which needs at least three letters.
- * Returns its position counted from 1, or 0 if there is none. */
-static int find_name(struct bytes word, const char *const *names, int n)
-{
-    for (int i = 0; i < n && word.size >= 3; i++) {
-        if (bytes_starts(bytes_of(names[i]), word)) {
-            return i + 1;
+    for (size_t i = 0; i < sizeof dates / sizeof *dates; i++) {
+        if (take(at, dates[i].form, &p->tm)) {
+            p->days_back = dates[i].days_back;
+            p->has_date = p->days_back == UNSET;
+            p->has_year = strstr(dates[i].form, "%Y") != NULL;
+            return true;
         }
     }
-    return 0;
+    return false;
 }
 
-static bool is_local_zone(struct bytes word, int is_dst)
+static bool take_time(const char **at, struct parts *p)
 {
-    return strlen(tzname[is_dst]) == word.size &&
-           strncasecmp(tzname[is_dst], (const char *)word.data, word.size) == 0;
-}
-
-static bool take_word(const char **at, struct parts *p)
-{
-    struct bytes word = {(const uint8_t *)*at,
-                         strspn(*at, "abcdefghijklmnopqrstuvwxyz")};
-    int month = find_name(word, months, 12);
-    *at += word.size;
-    if (bytes_is(word, "z") || bytes_is(word, "utc") || bytes_is(word, "gmt")) {
-        p->has_zone = true;
-    } else if (bytes_is(word, "am") || bytes_is(word, "pm")) {
-        p->is_pm = bytes_is(word, "pm");
-    } else if (bytes_is(word, "today") || bytes_is(word, "yesterday")) {
-        p->days_back = bytes_is(word, "yesterday");
-    } else if (month != 0 && p->month == UNSET) {
-        p->month = month;
-    } else if (is_local_zone(word, 0) || is_local_zone(word, 1)) {
-        p->is_dst = !is_local_zone(word, 0);
-    } else if (find_name(word, weekdays, 7) != 0) {
-        p->has_weekday = true;
-    } else {
-        return bytes_is(word, "t") || bytes_is(word, "at");
+    for (size_t i = 0; i < sizeof times / sizeof *times; i++) {
+        if (take(at, times[i], &p->tm)) {
+            p->ms = strcmp(times[i], "%H:%M:%S") == 0 ? take_fraction(at) : 0;
+            return true;
+        }
     }
-    return true;
+    return false;
+}
+
+/* Take an optional zone: UTC, an offset, or a name of the local zone. */
+static void take_zone(const char **at, struct parts *p)
+{
+    struct tm tm = {0};
+    *at += strspn(*at, " ");
+    p->has_zone = take(at, "UTC", &tm) || take(at, "GMT", &tm);
+    p->has_zone |= take(at, "%z", &tm);
+    p->zone_s = tm.tm_gmtoff;
+    for (int i = 0; i < 2 && !p->has_zone && p->is_dst == UNSET; i++) {
+        if (strncasecmp(*at, tzname[i], strlen(tzname[i])) == 0) {
+            *at += strlen(tzname[i]);
+            p->is_dst = i;
+        }
+    }
 }
 
 static bool split(const char *at, struct parts *p)
 {
-    bool ok = true;
-    while (ok && *(at += strspn(at, " \t,_")) != '\0') {
-        ok = isdigit((unsigned char)*at) ? take_digits(&at, p)
-             : *at == '+' || *at == '-'  ? take_zone(&at, p)
-                                         : take_word(&at, p);
+    /* strptime would take "12:4" for 12:04. */
+    for (const char *c = at; (c = strchr(c, ':')) != NULL;) {
+        if (count_digits(++c) != 2) {
+            return false;
+        }
     }
-    if (ok && p->is_pm != UNSET) {
-        ok = p->hour >= 1 && p->hour <= 12;
-        p->hour = p->hour % 12 + 12 * p->is_pm;
+    if (take_date(&at, p)) {
+        if (*at == '\0') {
+            return true;
+        }
+        at += strspn(at, "T,_");
+        (void)take(&at, " AT", &p->tm);
     }
-    if (p->month != UNSET || p->day != UNSET || p->year != UNSET) {
-        return ok && p->month != UNSET && p->day != UNSET &&
-               p->days_back == UNSET;
+    if (!take_time(&at, p)) {
+        return false;
     }
-    /* Refuse a weekday without a date, so that "Friday 12:41" is not taken for
-     * today. */
-    return ok && !p->has_weekday && (p->hour != UNSET || p->days_back != UNSET);
+    take_zone(&at, p);
+    if (p->has_date && !p->has_year) {
+        p->has_year = take(&at, " %Y", &p->tm); /* as `date` prints it */
+    }
+    return *at == '\0' && labs(p->zone_s) <= ZONE_S_MAX;
 }
 
 /* ---- the moment ---- */
@@ -272,17 +203,17 @@ static struct tm complete(const struct parts *p, time_t now, int back)
     time_t shifted = now + p->zone_s;
     struct tm tm = {0};
     (void)(p->has_zone ? gmtime_r(&shifted, &tm) : localtime_r(&now, &tm));
-    if (p->month == UNSET) {
+    if (!p->has_date) {
         tm.tm_mday -= p->days_back != UNSET ? p->days_back : back;
         (void)timegm(&tm); /* only to normalize the date */
     } else {
-        tm.tm_year = p->year != UNSET ? p->year - 1900 : tm.tm_year - back;
-        tm.tm_mon = p->month - 1;
-        tm.tm_mday = p->day;
+        tm.tm_year = p->has_year ? p->tm.tm_year : tm.tm_year - back;
+        tm.tm_mon = p->tm.tm_mon;
+        tm.tm_mday = p->tm.tm_mday;
     }
-    tm.tm_hour = p->hour != UNSET ? p->hour : 0;
-    tm.tm_min = p->minute;
-    tm.tm_sec = p->second;
+    tm.tm_hour = p->tm.tm_hour;
+    tm.tm_min = p->tm.tm_min;
+    tm.tm_sec = p->tm.tm_sec;
     return tm;
 }
 
@@ -291,13 +222,7 @@ static struct tm complete(const struct parts *p, time_t now, int back)
 static const char *parse_calendar(const char *text, uint64_t now_ms,
                                   uint64_t *out)
 {
-    struct parts p = {.year = UNSET,
-                      .month = UNSET,
-                      .day = UNSET,
-                      .days_back = UNSET,
-                      .hour = UNSET,
-                      .is_pm = UNSET,
-                      .is_dst = UNSET};
+    struct parts p = {.days_back = UNSET, .is_dst = UNSET};
     time_t now = (time_t)(now_ms / 1000), t = 0;
     int n = 0;
     tzset();
@@ -347,21 +272,21 @@ int moment_parse(const char *text, uint64_t now_ms, uint64_t *out,
                  struct err_info *info)
 {
     struct bytes word = value_trim(bytes_of(text));
-    char lower[TEXT_MAX] = "", shown[TEXT_MAX];
+    char upper[TEXT_MAX] = "", shown[TEXT_MAX];
     const char *problem = NULL;
     uint64_t ms = now_ms;
     size_t n = word.size < TEXT_MAX ? word.size : 0;
     for (size_t i = 0; i < n; i++) {
-        lower[i] = (char)tolower(word.data[i]);
+        upper[i] = (char)toupper(word.data[i]);
     }
-    if (n > 3 && strcmp(lower + n - 3, "ago") == 0) {
+    if (n > 3 && strcmp(upper + n - 3, "AGO") == 0) {
         problem = parse_age((struct bytes){word.data, n - 3}, now_ms, &ms);
-    } else if (lower[0] == '-') {
+    } else if (upper[0] == '-') {
         problem = parse_age(bytes_after(word, 1), now_ms, &ms);
-    } else if (lower[0] == '@') {
-        problem = parse_unix(lower + 1, &ms);
-    } else if (strcmp(lower, "now") != 0) {
-        problem = parse_calendar(lower, now_ms, &ms);
+    } else if (upper[0] == '@') {
+        problem = parse_unix(upper + 1, &ms);
+    } else if (strcmp(upper, "NOW") != 0) {
+        problem = parse_calendar(upper, now_ms, &ms);
     }
     if (problem != NULL || ms == 0) {
         return err_set(info, ERR_INVALID, "'%s' %s",

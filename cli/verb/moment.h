@@ -1,6 +1,6 @@
 /* Points in time as people type them, and as text.
  *
- * A date, a time of day and a zone may come in any order and letter case:
+ * A date, a time of day and a zone come in this order, in any letter case:
  *   2026-12-26T12:41:00.250Z    2026-12-26 12:41 +01:00    26.12.2026 12:41
  *   Sat Dec 26 12:41:00 UTC 2026    Dec 26 12:41:00    yesterday 9:30pm
  * Other forms are "10m ago", "2 hours ago", "now", and "@1798288860".
