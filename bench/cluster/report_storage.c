@@ -128,9 +128,7 @@ void report_print_storage(const struct report *r, FILE *out)
         const struct storage_return *b = &s->returns[i];
         (void)fprintf(out, "%4u %11.2f  %-12s %11s %11s %8.0f\n", b->node,
                       seconds_of(r, b->from), b->by,
-                      b->snapshot_bytes == NEVER
-                          ? "unknown"
-                          : text_bytes(fetched, b->snapshot_bytes),
+                      text_bytes(fetched, b->snapshot_bytes),
                       text_bytes(entries, b->entry_bytes),
                       (double)(b->to - b->from) / 1e6);
     }
@@ -175,11 +173,7 @@ static void json_return(struct json_writer *w, const struct report *r,
     json_uint(w, "node", b->node);
     json_real(w, "at_s", seconds_of(r, b->from));
     json_text(w, "by", b->by);
-    if (b->snapshot_bytes != NEVER) {
-        json_uint(w, "snapshot_bytes", b->snapshot_bytes);
-    } else {
-        json_null(w, "snapshot_bytes");
-    }
+    json_uint(w, "snapshot_bytes", b->snapshot_bytes);
     json_uint(w, "entry_bytes", b->entry_bytes);
     json_real(w, "catch_up_ms", (double)(b->to - b->from) / 1e6);
     json_close(w, '}');

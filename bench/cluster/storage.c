@@ -36,13 +36,11 @@ static struct storage_facts parse(const char *info)
         .entry_bytes =
             field(info, "log_payload_bytes") + field(info, "log_pending_bytes"),
         .frame_bytes = field(info, "log_written_bytes"),
-        .n_truncations = field(info, "log_truncations"),
         .written_bytes = {field(info, "snapshot_base_stored_bytes"),
                           field(info, "snapshot_delta_stored_bytes"),
                           field(info, "snapshot_merge_stored_bytes")},
         .base_bytes = field(info, "snapshot_fetched_base_bytes"),
         .delta_bytes = field(info, "snapshot_fetched_delta_bytes"),
-        .counts_fetches = has_field(info, "snapshot_fetched_base_bytes"),
         .is_writing = field(info, "snapshot_in_progress") != 0,
         .is_installing = field(info, "snapshot_install_in_progress") != 0,
         .is_suspended = field(info, "voting_suspended") != 0};
@@ -141,13 +139,6 @@ static void add_return(struct storage *s, const struct storage_node *n,
         .to = now,
         .entry_bytes = number_excess(f->entry_bytes, b->entry_bytes),
         .snapshot_bytes = base + deltas};
-    /* An installation begins the log again, but so does a repair. */
-    if (!f->counts_fetches && f->snapshot_index != 0 &&
-        f->first == f->snapshot_index + 1 &&
-        f->n_truncations > b->n_truncations) {
-        r.by = f->snapshot_index != b->snapshot_index ? "snapshots" : "unknown";
-        r.snapshot_bytes = NEVER;
-    }
     if (s->n_returns < STORAGE_EVENTS_MAX) {
         s->returns[s->n_returns++] = r;
     }

@@ -31,10 +31,10 @@ enum storage_kind { STORAGE_BASE, STORAGE_DELTA, STORAGE_MERGE, STORAGE_KINDS };
 struct storage_facts {
     char run_id[STORAGE_WORD_MAX], release[STORAGE_WORD_MAX];
     uint64_t id, leader, term, first, last, commit, applied, snapshot_index;
-    uint64_t used_bytes, disk_bytes, entry_bytes, frame_bytes, n_truncations;
+    uint64_t used_bytes, disk_bytes, entry_bytes, frame_bytes;
     uint64_t written_bytes[STORAGE_KINDS];
-    uint64_t base_bytes, delta_bytes; /* fetched, if counts_fetches */
-    bool counts_fetches, is_writing, is_installing, is_suspended;
+    uint64_t base_bytes, delta_bytes; /* fetched */
+    bool is_writing, is_installing, is_suspended;
 };
 
 struct storage_size {
@@ -66,11 +66,7 @@ struct storage_snapshot {
 
 struct storage_return {
     unsigned node;
-    /* "entries", "deltas" or "base". Before release 0.9, a node does not count
-     * what it fetches; the last two are then "snapshots", of unknown size,
-     * and "unknown" means that its log begins after the snapshot it had before.
-     */
-    const char *by;
+    const char *by; /* "entries", "deltas" or "base" */
     uint64_t from, to;
     uint64_t entry_bytes;    /* before compression */
     uint64_t snapshot_bytes; /* NEVER: unknown */

@@ -61,7 +61,7 @@ def gateway(cluster: Cluster, zone: int) -> str:
 
 def leader_times(args: argparse.Namespace, results: Results, stack: contextlib.ExitStack) -> None:
     """The processor time for a GET of 50 busy clients, on loopback, where no simulated link
-    takes over work of the kernel. A gateway that has --route is barred from the leader, so
+    takes over work of the kernel. The gateway is barred from the leader, so
     that it uses a follower, as it does in another zone."""
     enter = stack.enter_context
     redis = enter(common.redis(7000))
@@ -70,10 +70,9 @@ def leader_times(args: argparse.Namespace, results: Results, stack: contextlib.E
     for port, (name, programs) in zip((7100, 7120), args.builds.items()):
         cluster = enter(common.cluster(port, programs=programs))
         leader = enter(cluster.steady_leader())
-        if '--route' in common.run(programs / 'concordkv-gateway', '--help'):
-            common.run('nft', f'add table ip {name}; add chain ip {name} out {{ type filter hook '
-                       f'output priority 0; tcp dport {leader.port} reject with tcp reset; }}')
-            stack.callback(common.run, 'nft', f'delete table ip {name}')
+        common.run('nft', f'add table ip {name}; add chain ip {name} out {{ type filter hook '
+                   f'output priority 0; tcp dport {leader.port} reject with tcp reset; }}')
+        stack.callback(common.run, 'nft', f'delete table ip {name}')
         targets[name] = leader, enter(common.Gateway(cluster, port + 10))
     for _, server in targets.values():
         common.redis_benchmark(server, *'-t set -r 100000 -d 100 -P 16 -n 300000'.split())

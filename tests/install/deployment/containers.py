@@ -72,14 +72,10 @@ class Containers(Installation):
                                   'docker compose down -v -t 0 --remove-orphans')
         print('building the image; the first time takes some minutes')
         self.follow(SECURE)
-        self.has_copy = not is_old
-        if self.has_copy:
-            self.admin('docker compose run --rm -T --entrypoint rclone cli '
-                       'config create offsite alias remote=/files/backups-offsite\n'
-                       'chown --reference=. secrets/rclone.conf\n'
-                       f'echo {line("BACKUP#Continuous", "CONCORDKV_FOLLOW")} >>.env')
-        else:  # the backup of 1.0 needs this file for its login
-            self.admin("sed -i 's/secure.yml$/&:docker-compose.backup-secure.yml/' .env")
+        self.admin('docker compose run --rm -T --entrypoint rclone cli '
+                   'config create offsite alias remote=/files/backups-offsite\n'
+                   'chown --reference=. secrets/rclone.conf\n'
+                   f'echo {line("BACKUP#Continuous", "CONCORDKV_FOLLOW")} >>.env')
         self.follow(PRODUCTION)
         if not is_old:
             limits = self.admin("docker inspect -f '{{.HostConfig.Memory}}' "
@@ -114,18 +110,15 @@ class Containers(Installation):
     def restore(self) -> None:
         """Restore after a refusal, on an empty machine, and again. Each finds the last write."""
         local, = blocks(RESTORE)
-        first = line(RESTORE, 'offsite') if self.has_copy else local
-        if self.has_copy:
-            self.admin(line('PRODUCTION#Checklist', 'verify'))
+        first = line(RESTORE, 'offsite')
+        self.admin(line('PRODUCTION#Checklist', 'verify'))
         state = "docker inspect -f '{{.State.Status}} {{.State.StartedAt}}' $(docker compose ps -q)"
         before = self.admin(state)
         for recipe in {first, local}:
             refusal = self.admin(f"! {recipe.strip()} --at '10d ago' 2>&1")
             assert 'nothing has changed' in refusal and self.admin(state) == before, refusal
         lose = 'docker compose down -v\n'
-        recipes = [first, lose + local, local]
-        if self.has_copy:
-            recipes += f'{lose}rm -r backups\n{first}', first
+        recipes = [first, lose + local, local, f'{lose}rm -r backups\n{first}', first]
         for n, recipe in enumerate(recipes):
             eventually(lambda: self.admin(line(PRODUCTION, '--max-age') + ' --since now'))
             self.admin(f'concordctl put restores {n}\n{recipe}')

@@ -80,17 +80,14 @@ static void test_storage_fetch_after_restart_is_reported(void **state)
     static const struct {
         const char *lines, *by;
         uint64_t bytes;
-    } cases[] = {
-        {"run_id:b\nsnapshot_fetched_base_bytes:90\nsnapshot_fetched_"
-         "delta_bytes:7",
-         "base", 97},
-        {"run_id:c\nsnapshot_fetched_base_bytes:0\nsnapshot_fetched_"
-         "delta_bytes:7",
-         "deltas", 7},
-        {"run_id:d\nsnapshot_index:25\nlog_first_index:26\nlog_truncations:1",
-         "snapshots", NEVER}};
+    } cases[] = {{"run_id:b\nsnapshot_fetched_base_bytes:90\nsnapshot_fetched_"
+                  "delta_bytes:7",
+                  "base", 97},
+                 {"run_id:c\nsnapshot_fetched_base_bytes:0\nsnapshot_fetched_"
+                  "delta_bytes:7",
+                  "deltas", 7}};
     (void)state;
-    for (unsigned i = 0; i < 3; i++) {
+    for (unsigned i = 0; i < 2; i++) {
         connected_at = now;
         pass(1);
         reply(3, commit, cases[i].lines);
