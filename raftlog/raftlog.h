@@ -196,7 +196,7 @@ int raftlog_set_sync(struct raftlog *log,
                      const struct raftlog_sync_policy *policy);
 /* Compress frames where that saves a block; false stops it at once. This needs
  * a segment that was begun with compression, so a plain one may end early.
- * Releases before 0.7 refuse a log that has such a segment. */
+ * Such a segment has format version 3. */
 void raftlog_set_compression(struct raftlog *log, bool compresses);
 /* Write and sync all entries without delay. raftlog_durable_index reports the
  * progress. */

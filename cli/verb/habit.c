@@ -28,7 +28,7 @@ static const struct habit {
     {"--pipe", ADVICE, "import FILE"},
     {"--rdb", ADVICE, "export FILE.rdb"},
     {"--stat", ADVICE, "stats --watch"},
-    {"--latency", ADVICE, "ping"},
+    {"--latency", ADVICE, "stats --watch"},
     /* etcdctl */
     {"--password", PASSWORD, NULL},
     {"-w", RENAMED, "--output"},

@@ -106,7 +106,7 @@ class Storage(unittest.TestCase):
         driver.write_text('#!/bin/sh\ncase $1 in begin | end) exit ;; esac\n'
                           f'BENCH_FAULTS=none exec "{ROOT}/bench/drivers/local.sh" "$@"\n')
         driver.chmod(0o755)
-        report, _ = self.run_bench('--fault', 'drop-large', '--value', '2KiB', '--se=7',
+        report, _ = self.run_bench('--fault', 'drop-large', '--value-bytes', '2KiB', '--seed=7',
                                    cluster=driver)
         self.assertEqual([report['settings'][name] for name in ('values', 'value_bytes')],
                          ['random', 2048])

@@ -112,11 +112,7 @@ expect 1 'no option matches' config get nothing
 expect 0 ' OK$' config set request-timeout-ms 4000
 expect 0 '"name":"request-timeout-ms","value":"4000"' config get 'request-t*' \
     -o json
-expect 0 'heartbeat-ms has no effect' config set heartbeat-ms 7
-for option in 'sync-batch-entries 100' 'outputs-bytes-max 2g'; do
-    expect 0 ' OK$' config set "${option% *}" "${option#* }"
-    ! grep -q 'no effect' "$dir/err" || fail "$option is reported as ignored"
-done
+expect 0 ' OK$' config set sync-batch-entries 100
 expect 3 'nope' config set nope 1
 expect 2 'must be a number' leader transfer x
 expect 2 'wrong node' exec shutdown

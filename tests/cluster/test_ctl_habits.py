@@ -139,7 +139,7 @@ class Habits(unittest.TestCase):
         for line, start in (
                 ('-v', 'version'), ('-x set k', 'put'), ('--json get k', '--output'),
                 ('--scan', 'scan'), ('--pipe', 'import'), ('--rdb f', 'export'),
-                ('--stat', 'stats'), ('--latency', 'ping'), ('get o --prefix', 'scan'),
+                ('--stat', 'stats'), ('--latency', 'stats'), ('get o --prefix', 'scan'),
                 ('get o --prefix --keys-only', 'scan'), ('get k --print-value-only', 'get'),
                 ('get --match o*', 'scan'), ('scan --prefix o', 'scan'),
                 ('watch --prefix o', 'watch'), ('snapshot save f', 'backup'),
@@ -163,8 +163,7 @@ class Habits(unittest.TestCase):
                     process.send_signal(signal.SIGINT)
                     self.ctl.finish(process, None)
                 else:
-                    self.ctl(ours + ' --count 1' * (start == 'ping'),
-                             code=3 if start == 'doctor' else 0)
+                    self.ctl(ours, code=3 if start == 'doctor' else 0)
 
     def test_pattern_in_place_of_a_prefix_is_reported(self):
         self.assertEqual(self.advice('scan 0', 0), 'scan')

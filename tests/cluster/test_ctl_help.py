@@ -16,14 +16,13 @@ from testbed import free_range, inline, take_programs, until
 CTL, PROGRAM = take_programs()
 WAIT_S = 120
 PORT = free_range(14)
-UNLISTED = ['mget', 'ping', 'prompt', 'local logs']  # verbs of release 0.1
 IN_THE_IMAGE = ['grow']  # test_growth.py runs it
 # Verbs, with a pattern of their output. A function prepares the next one. Verbs that are missing
 # here run at the place of `...`.
 STORY = [
     ('local up', f'^status page: http://127.0.0.1:{PORT + 6}/$'), ('wait-healthy', ''),
     ('exec', '^OK$'), ('get', '^hello$'),
-    ('put', '^OK$'), ('incr', '^-5$'), ('mget', 'hello'), ('scan', '^session:17\talice$'),
+    ('put', '^OK$'), ('incr', '^-5$'), ('scan', '^session:17\talice$'),
     ('watch', 'following revision'), ('subscribe', 'listening'), ('psubscribe', 'listening'),
     ('lock', r'^\d+$'),
     ('del', '^2$'), ('import', 'imported 1 '), ('export', 'exported 2 '), ('status', 'leader'),
@@ -149,7 +148,7 @@ class Examples(unittest.TestCase):
 
     def test_examples_of_concordctl_succeed(self):
         listing = help_of(CTL).split('\n\ncommon options:')[0]
-        verbs = re.findall(r'^  ([a-z-]+(?: [a-z]+)?)  ', listing, re.M) + UNLISTED
+        verbs = re.findall(r'^  ([a-z-]+(?: [a-z]+)?)  ', listing, re.M)
         named = [step[0] for step in STORY if isinstance(step, tuple)]
         self.assertLessEqual(set(named), set(verbs))
         at = STORY.index(...)

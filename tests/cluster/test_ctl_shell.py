@@ -171,7 +171,7 @@ class Shell(unittest.TestCase):
         self.assertEqual(subprocess.run(['sh', '-c', '"$0" shell </', CTL]).returncode, REFUSED)
 
     def test_endless_verb_ends_with_its_reader(self):
-        for verb in 'watch k', 'subscribe c', 'local logs --follow --lines 1':
+        for verb in 'watch k', 'subscribe c':
             process = self.enterContext(self.ctl.start(verb))
             self.addCleanup(process.kill)
             process.stdout.readline()

@@ -88,11 +88,7 @@ class Password(unittest.TestCase):
         ping = f'-e 127.0.0.1:{self.port} exec ping'
         self.keeps_secret(f'--password-file {self.file} {ping}')
         self.keeps_secret(ping, CONCORDKV_PASSWORD='sesame\n')
-        # Release 0.2 includes the mark: as a client, and in the password of a user.
-        self.assertEqual(self.connect()('AUTH \ufeffsesame')[:3], '+OK')
-        self.keeps_secret(f'-e {self.node.address} exec acl setuser old on >\ufeffsesame +@all ~*',
-                          CONCORDKV_PASSWORD='sesame')
-        self.keeps_secret(f'--user old --password-file {self.file} {ping}')
+        self.assertEqual(self.connect()('AUTH \ufeffsesame'), '-WRONGPASS')
 
     def test_comment_does_not_log_in(self):
         self.file.write_bytes('\ufeff# password\r\nold\r\n'.encode())

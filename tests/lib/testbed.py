@@ -234,13 +234,12 @@ class Ctl:
         return subprocess.Popen([*map(str, (self.program, *words))], **how)
 
     def register_logs(self, words, env, cwd):
-        where = words[words.index('--dir'):][:2] if '--dir' in words else []
-
-        def read():
-            with contextlib.suppress(OSError):  # an earlier case has deleted its cwd
-                return Ctl(self.program, env=env, cwd=cwd).run(
-                    'local logs --lines 1000', *where, code=None).stdout
-        node_logs.register(Path(*where[1:], 'local.log'), read)
+        env = os.environ if env is None else env
+        state = env.get('XDG_STATE_HOME') or Path(env.get('HOME', ''), '.local/state')
+        folder = Path(cwd or '', words[words.index('--dir') + 1] if '--dir' in words[:-1]
+                      else Path(state, 'concordkv/local'))
+        node_logs.register(folder / 'local.log', lambda: ''.join(
+            map(node_logs.read, sorted(folder.glob('node-*/log')))))
 
     def finish(self, process, code=0, data=None):
         """Send the input, and return a CompletedProcess. With code=None, any exit code is valid."""

@@ -14,9 +14,9 @@ CONTAINERS = ('ACL CLIENT CLUSTER COMMAND CONCORDKV CONFIG FUNCTION LATENCY MEMO
               'PUBSUB SCRIPT SENTINEL SLOWLOG XGROUP XINFO').split()
 # The verbs whose JSON is recorded, with their arguments.
 CALLS = {
-    'put': 'k 1', 'get': 'k', 'mget': 'k none', 'incr': 'n', 'del': 'n', 'scan': '--values',
+    'put': 'k 1', 'get': 'k', 'incr': 'n', 'del': 'n', 'scan': '--values',
     'exec': 'PING', 'export': '{dir}/keys.jsonl', 'import': '{dir}/keys.jsonl', 'status': '',
-    'leader': '', 'wait-healthy': '', 'ping': '--count 1', 'config get': 'id',
+    'leader': '', 'wait-healthy': '', 'config get': 'id',
     'config set': 'max-clients 100', 'compact': '', 'stats': '--interval 10ms', 'log list': '',
     'doctor': '', 'del --dry-run': '--match k*', 'import --dry-run': '{dir}/keys.jsonl',
     'member list': '', 'backup': '{dir}/backup', 'verify': '{dir}/backup',
@@ -64,7 +64,7 @@ def of_json(cluster, verbs):
             done = run(cluster.ctl.program, '--output', 'json', *verb.split(),
                        *arguments.format(dir=cluster.dir).split(),
                        env={'CONCORDKV_ENDPOINTS': cluster.endpoints()},
-                       check=verb not in ('mget', 'doctor'))
+                       check=verb != 'doctor')
             found |= {f'json {verb} {path}' for line in done.stdout.splitlines()
                       for path in paths(json.loads(line))}
     return found

@@ -49,7 +49,7 @@ struct access_user {
 
 /* Of all sessions. */
 struct access {
-    char default_rules[3 * (2 + ACCESS_HASH_SIZE) + 24];
+    char default_rules[2 * (2 + ACCESS_HASH_SIZE) + 24];
     bool has_password;
     struct list users;
     uint64_t logged_until_s; /* each line about a refused login adds 1 s */

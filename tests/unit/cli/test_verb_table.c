@@ -74,7 +74,7 @@ static void test_verb_table_repeated_option_adds_up_or_is_reported(void **state)
 {
     (void)state;
     unsigned n_checked = 0;
-    for (size_t i = 0; i < verb_table.n_rows + verb_table.n_former; i++) {
+    for (size_t i = 0; i < verb_table.n_rows; i++) {
         struct option_set taken = command_line_options(&verb_table.rows[i]);
         for (int id = 0; id < OPTION_N; id++) {
             if (taken.has[id] && id != OPTION_HELP) {

@@ -39,14 +39,14 @@ static int set_pairs(const struct flag *f, void *target, struct bytes text,
     return rc;
 }
 
-static const struct flag former[] = {{.name = "n-pairs",
-                                      .unit = "n",
-                                      FLAG_FIELD(struct options, count),
-                                      .max = 4,
-                                      .set = set_pairs},
-                                     {0}};
-static const struct flag_table strict = {
-    .rows = rows, .former = former, .prefix = "KV_"};
+static const struct flag pairs[] = {{.name = "n-pairs",
+                                     .unit = "n",
+                                     FLAG_FIELD(struct options, count),
+                                     .max = 4,
+                                     .set = set_pairs},
+                                    {0}};
+static const struct flag_table with_setter = {.rows = pairs, .prefix = "KV_"};
+static const struct flag_table strict = {.rows = rows, .prefix = "KV_"};
 static const struct flag_table lenient = {
     .rows = rows, .prefix = "KV_", .skips_empty = true, .is_like_getopt = true};
 
@@ -136,11 +136,9 @@ static void test_flag_later_source_overrides_earlier_source(void **state)
 
     (void)state;
     assert_string_equal(load(&strict, "kv"), "1,2,node,red,/,no");
-    assert_string_equal(load(&strict, "KV_N_PAIRS=3 kv"), "1,6,node,red,/,no");
-    assert_string_equal(load(&strict, "KV_COUNT=5 KV_N_PAIRS=3 kv"),
-                        "1,5,node,red,/,no");
-    assert_string_equal(load(&strict, "KV_COUNT=5 kv --n-pairs 4"),
-                        "1,8,node,red,/,no");
+    assert_string_equal(load(&with_setter, "KV_N_PAIRS=3 kv"), "0,6,,,/,no");
+    assert_string_equal(load(&with_setter, "KV_N_PAIRS=3 kv --n-pairs 4"),
+                        "0,8,,,/,no");
 }
 
 static void test_flag_empty_variable_is_skipped_only_on_request(void **state)
@@ -160,7 +158,8 @@ static void test_flag_invalid_value_is_reported_with_its_option(void **state)
     assert_begins(load(&strict, "kv -c10 -c1"), "--count: ");
     assert_begins(load(&strict, "kv --color green"), "--color: ");
     assert_begins(load(&strict, "kv --verbose=maybe"), "--verbose: ");
-    assert_begins(load(&strict, "KV_N_PAIRS=5 kv -c1"), "KV_N_PAIRS: ");
+    assert_begins(load(&with_setter, "KV_N_PAIRS=5 kv --n-pairs 1"),
+                  "KV_N_PAIRS: ");
     assert_string_equal(load(&strict, "kv --name 12345678"),
                         "--name: longer than 7 bytes");
     assert_string_equal(load(&strict, "kv -c"), "--count needs a value: <n>");
@@ -183,8 +182,6 @@ static void test_flag_unknown_word_is_reported_without_its_value(void **state)
     (void)state;
     assert_string_equal(load(&strict, "kv --colour=secret"),
                         "--colour is not an option; did you mean --color?");
-    assert_string_equal(load(&strict, "kv --n-pair=secret"),
-                        "--n-pair is not an option; see --help");
     assert_string_equal(load(&lenient, "kv -xsecret"),
                         "-x is not an option; see --help");
     assert_string_equal(load(&lenient, "kv word"),
@@ -207,7 +204,7 @@ static void test_flag_first_request_is_found_among_invalid_options(void **state)
 static void
 test_flag_variable_of_an_option_or_of_kubernetes_is_known(void **state)
 {
-    int n = split("HOME=/ KV_NAME=a-b KV_N_PAIRS=1 KV_PORT=1 "
+    int n = split("HOME=/ KV_NAME=a-b KV_COUNT=1 KV_PORT=1 "
                   "KV_SERVICE_HOST=h KV_A_SERVICE_PORT_B=1 "
                   "KV_PORT_6379_TCP=t");
     char name[FLAG_NAME_MAX];

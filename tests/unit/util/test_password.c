@@ -56,7 +56,6 @@ static void test_password_one_or_two_lines_succeed(void **state)
         assert_int_equal(password_read(NULL, &passwords, NULL), 0);
         assert_string_equal(passwords.first, cases[i][1]);
         assert_string_equal(passwords.second, cases[i][2]);
-        assert_string_equal(passwords.verbatim, i == 0 ? "" : cases[i][0]);
     }
 }
 
@@ -100,15 +99,9 @@ static void test_password_above_limit_is_rejected(void **state)
     assert_int_equal(read_bytes(text, BOTH + 1), ERR_INVALID);
 }
 
-static void test_password_of_release_0_2_is_kept(void **state)
+static void test_password_variable_that_fits_no_file_is_kept(void **state)
 {
-    static const char marked[] = VALUE_BOM "a\r\n";
-
     (void)state;
-    assert_int_equal(read_bytes(marked, strlen(marked)), 0);
-    assert_string_equal(passwords.verbatim, VALUE_BOM "a");
-    assert_int_equal(read_bytes("a\r\n", 3), 0);
-    assert_string_equal(passwords.verbatim, "");
     setenv("CONCORDKV_PASSWORD", "a\nb\nc", 1);
     assert_int_equal(password_read(NULL, &passwords, NULL), 0);
     assert_string_equal(passwords.first, "a\nb\nc");
@@ -125,7 +118,7 @@ int main(void)
         cmocka_unit_test(test_password_empty_or_third_line_is_rejected),
         cmocka_unit_test(test_password_commented_out_is_rejected),
         cmocka_unit_test(test_password_above_limit_is_rejected),
-        cmocka_unit_test(test_password_of_release_0_2_is_kept),
+        cmocka_unit_test(test_password_variable_that_fits_no_file_is_kept),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -21,8 +21,7 @@ static const struct verb verbs[] = {
     {.name = "local resume", .usage = "[NODE]", .options = {OPTION(DIR)}},
     {.name = "verify", .usage = "DIR"},
     {.name = "completion", .usage = "bash|zsh|fish [WORD...]"}};
-static const struct verb_table table = {verbs, sizeof(verbs) / sizeof(*verbs),
-                                        0};
+static const struct verb_table table = {verbs, sizeof(verbs) / sizeof(*verbs)};
 static struct completion c;
 
 /* Compare the candidates, separated by spaces. */

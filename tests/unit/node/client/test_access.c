@@ -378,14 +378,12 @@ static void test_access_rules_of_redis_are_accepted(void **state)
 static void test_access_changed_password_keeps_logins(void **state)
 {
     struct node *n = open_secured(state, 1);
-    static const struct passwords old = {"secret", "", ""},
-                                  both = {"secret", "new", "marked"},
-                                  new = {"new", "", ""};
+    static const struct passwords old = {"secret", ""},
+                                  both = {"secret", "new"}, new = {"new", ""};
     assert_false(service_set_passwords(n->service, &old));
     run(n->b, "AUTH \"\"", WRONGPASS);
     assert_true(service_set_passwords(n->service, &both));
     run(n->b, "AUTH new", OK);
-    run(n->b, "AUTH marked", OK);
     run(n->b, "AUTH secret", OK);
     assert_true(service_set_passwords(n->service, &new));
     run(n->b, "AUTH secret", WRONGPASS);

@@ -11,7 +11,6 @@
 #include <string.h>
 
 #include "node/config/config.h"
-#include "node/config/former.h"
 #include "node/config/layers.h"
 #include "node/command/command.h"
 #include "node/config/command.h"
@@ -642,10 +641,9 @@ static void test_config_options_of_the_log_reach_the_replica(void **state)
     assert_int_equal(o.snapshots.compact_threshold, 1000);
     assert_int_equal(o.snapshots.compact_ratio_percent, 0);
     assert_int_equal(o.sync.batch_entries, 10);
-    assert_null(former_take_ignored(&config));
 }
 
-static void test_config_value_that_was_never_checked_still_starts(void **state)
+static void test_config_invalid_option_of_the_log_is_rejected(void **state)
 {
     static const char *const flags[] = {"--compact-threshold",
                                         "--compact-ratio-percent",
@@ -653,9 +651,7 @@ static void test_config_value_that_was_never_checked_still_starts(void **state)
 
     (void)state;
     for (unsigned i = 0; i < 3; i++) {
-        assert_int_equal(load(flags[i], "many", NULL), FLAG_RUN);
-        assert_string_equal(former_take_ignored(&config), flags[i] + 2);
-        assert_null(former_take_ignored(&config));
+        assert_int_equal(load(flags[i], "many", NULL), ERR_INVALID);
         assert_int_equal(config_set(&config, bytes_of(flags[i] + 2),
                                     bytes_of("many"), &info),
                          ERR_INVALID);
@@ -696,7 +692,7 @@ int main(void)
         T(test_config_values_as_people_type_them_succeed),
         T(test_config_url_is_rejected_without_its_password),
         T(test_config_options_of_the_log_reach_the_replica),
-        T(test_config_value_that_was_never_checked_still_starts),
+        T(test_config_invalid_option_of_the_log_is_rejected),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,1 +1,0 @@
-../drivers/local.sh

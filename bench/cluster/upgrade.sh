@@ -1,1 +1,0 @@
-../drivers/upgrade.sh

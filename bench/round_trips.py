@@ -1,1 +1,0 @@
-measure/round_trips.py

@@ -1,1 +1,0 @@
-measure/snapshot_bench.py

@@ -1,1 +1,0 @@
-measure/tls.py
