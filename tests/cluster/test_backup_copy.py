@@ -163,12 +163,12 @@ class BackupCopy(unittest.TestCase):
         for n in range(3):
             until(self.is_reported, 'the backup runs')
             self.node.call('SET', n, 1)
-            until(lambda n=n: len(list(self.dir.glob('log/*/*.lz4'))) > n, 'a round is stored')
+            until(lambda n=n: len(list(self.dir.glob('*/log/*/*.lz4'))) > n, 'a round is stored')
         self.stop(tool)
-        (old := self.dir / 'log/2001-01-01T00').mkdir()
-        for path in sorted(self.dir.glob('log/*/*.lz4'))[:-1]:
-            path.rename(old / path.name)
         history, = self.dir.glob('history-*')
+        (old := history / 'log/2001-01-01T00').mkdir()
+        for path in sorted(history.glob('log/*/*.lz4'))[:-1]:
+            path.rename(old / path.name)
         shutil.copytree(history, self.copy / history.name)
         bucket = {'RCLONE_DISABLE': 'Move'}
         self.ctl('backup', self.dir, '--copy-to', self.remote, env=bucket)
