@@ -28,7 +28,7 @@ enum { WAITS_MAX = 300, LIFE_S = 240 }; /* calls of host_run_ms; for a hang */
     X(bounds) X(copies) X(salvages)                                            \
     X(backups) X(shared_syncs) X(waiting_appends)                              \
     X(loads) X(sustained_loads) X(small_stacks)                                \
-    X(large_values)
+    X(large_values) X(delayed_appends)
 /* clang-format on */
 /* These need -f. */
 #define DISK_EVENTS(X) X(full_disks) X(small_volumes)

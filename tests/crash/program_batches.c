@@ -1,4 +1,4 @@
-/* Batches, binary data and small stacks of a program.
+/* Appends of a program: batches, binary data, small stacks, the longest wait.
  *
  * A binary program gives the library a zero byte for each digit 0 in its keys
  * and values. Every key has one. */
@@ -19,12 +19,30 @@ struct call {
     int rv, error;
 };
 
+/* The pace delays an append by at most 0.5 s and 1 us for each byte. The first
+ * one of a handle can wait 0.5 s more, and one on a full disk 5 s. */
+static uint64_t wait_ms_max(const struct call *c)
+{
+    enum { PACE_MS = 500, FIRST_MS = 500, SPACE_MS = 5000, HELD_MS = 100 };
+    uint64_t bytes = c->ops->value_size;
+    for (unsigned i = 1; i < c->n; i++) {
+        bytes += c->ops[i].value_size;
+    }
+    return PACE_MS + bytes / 1000 + FIRST_MS + HELD_MS +
+           (fills_disk ? SPACE_MS : 0);
+}
+
 static void *call_main(void *call)
 {
+    enum { DELAYED_MS = 2 };
     struct call *c = call;
+    (void)host_limit_idle_ms(wait_ms_max(c));
     c->rv = c->n > 0 ? wal_append_batch(wal, c->ops, c->n)
                      : wal_append(wal, c->ops->op, c->ops->key, c->ops->value);
     c->error = errno;
+    if (host_limit_idle_ms(0) >= DELAYED_MS) {
+        __atomic_add_fetch(&world->seen.delayed_appends, 1, __ATOMIC_RELAXED);
+    }
     return NULL;
 }
 

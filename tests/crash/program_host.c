@@ -21,6 +21,7 @@ static int64_t n_changes_left;   /* atomic */
 static bool is_slow, is_held;    /* atomic */
 static bool stalls, has_stalled; /* atomic */
 static __thread bool is_holder;
+static __thread uint64_t idle_ms, idle_ms_max;
 static bool hides_limit;
 
 void host_fail(const char *file, int line, const char *text)
@@ -61,6 +62,8 @@ WRAP(int, clock_gettime, (clockid_t clock, struct timespec *t))
 /* The threads in a timed wait, by the round in which it began. Atomic. */
 static unsigned wait_round, n_waiting[2];
 
+static bool is_settled(void);
+
 /* Wake spuriously each millisecond, so that the thread notices a skip. */
 WRAP(int, pthread_cond_timedwait,
      (pthread_cond_t * cond, pthread_mutex_t *lock, const struct timespec *at))
@@ -72,9 +75,21 @@ WRAP(int, pthread_cond_timedwait,
     __atomic_add_fetch(n, 1, __ATOMIC_SEQ_CST);
     __real_clock_gettime(CLOCK_MONOTONIC, &soon);
     add_ns(&soon, NS_PER_MS);
-    __real_pthread_cond_timedwait(cond, lock, &soon);
+    if (__real_pthread_cond_timedwait(cond, lock, &soon) == ETIMEDOUT &&
+        idle_ms_max > 0 && is_settled()) {
+        idle_ms++;
+        EXPECT(idle_ms <= idle_ms_max);
+    }
     __atomic_sub_fetch(n, 1, __ATOMIC_SEQ_CST);
     return 0;
+}
+
+uint64_t host_limit_idle_ms(uint64_t ms)
+{
+    uint64_t counted = idle_ms;
+    idle_ms = 0;
+    idle_ms_max = ms;
+    return counted;
 }
 
 void host_skip_ms(uint64_t ms)
@@ -123,9 +138,14 @@ static bool has_busy_thread(void)
 }
 
 /* One pass can miss work that moves from one thread to another. */
+static bool is_settled(void)
+{
+    return !has_busy_thread() && !has_busy_thread();
+}
+
 void host_settle(void)
 {
-    while (has_busy_thread() || has_busy_thread()) {
+    while (!is_settled()) {
         usleep(200);
     }
 }

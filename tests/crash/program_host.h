@@ -20,6 +20,10 @@ void host_settle(void);
 /* Both: the threads do all that is due, however busy the machine is. */
 void host_run_ms(uint64_t ms);
 uint64_t host_now_ms(void);
+/* Fail once the caller's timed waits exceed this sum; 0: no limit. A
+ * millisecond counts only if all other threads sleep at its end, so a busy
+ * machine adds nothing. Returns the sum under the previous limit. */
+uint64_t host_limit_idle_ms(uint64_t ms);
 /* While on, a thread uses 160 ms of processor time between any two readings. */
 void host_slow_processor(bool is_on);
 

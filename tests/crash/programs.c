@@ -19,6 +19,7 @@
  *   - a program with little data continues on a full disk or a small volume
  *   - the compaction keeps up with a load, and the statistics show what waits
  *   - on a slower disk, appends are slowed but never wait for a compaction
+ *   - no append waits longer than the manual allows (wait_ms_max)
  *   - an append needs only a small stack, and a full disk only refuses it
  */
 #include <inttypes.h>
