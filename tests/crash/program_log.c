@@ -75,13 +75,16 @@ void step_sync(void)
 /* ---- the size of the directory ---- */
 
 /* The size of the oldest segment, if it is sealed and has operations for which
- * no compaction is due. Any burst can have made it large. */
+ * no compaction is due. A burst makes the active segment large; an idle log
+ * seals it, but can release it only after a compaction of its last operations.
+ */
 static uint64_t kept_segment_bytes(void)
 {
     wal_file_info_t oldest;
     size_t n_files;
     EXPECT(wal_list_files(wal, &oldest, 1, &n_files) == 0 && n_files > 0);
-    return oldest.sealed && oldest.last_seq + p->threshold > p->last
+    return oldest.sealed && oldest.last_seq > get_stats().compact_seq &&
+                   oldest.last_seq + p->threshold > p->last
                ? oldest.file_bytes
                : 0;
 }
