@@ -20,19 +20,12 @@ struct backup {
     struct wal_private *w;
     struct wal_private *copy;
     struct err_info *info;
-    char *dir;
+    char dir[WAL_PATH_MAX];
     struct snapshot_manifest streams;
     struct file *sources[SNAPSHOT_FILES_MAX]; /* of the files being copied */
     struct identity identity;
     uint8_t piece[PIECE_BYTES];
 };
-
-static int failed(struct backup *b, int rv, const char *verb, const char *path)
-{
-    return rv == 0 ? 0
-                   : err_set(b->info, rv, "cannot %s %s: %s", verb, path,
-                             err_text(rv));
-}
 
 static int on_name(void *ctx, const char *name)
 {
@@ -44,7 +37,7 @@ static int make_folder(struct backup *b, const char *name,
                        char out[FILE_PATH_MAX])
 {
     (void)file_path(out, b->dir, name);
-    return failed(b, file_make_dir_durable(out), "create", out);
+    return error_about(b->info, file_make_dir_durable(out), "create", out);
 }
 
 /* Of two calls with the same directory, only one creates its lock file. */
@@ -63,7 +56,7 @@ static int claim(struct backup *b)
     return rv == ERR_EXISTS
                ? err_set(b->info, rv, "%s is not empty: choose a new directory",
                          b->dir)
-               : failed(b, rv, "write to", b->dir);
+               : error_about(b->info, rv, "write to", b->dir);
 }
 
 /* ---- files ----------------------------------------------------------------*/
@@ -87,7 +80,7 @@ static int open_sources(struct backup *b, const char *dir,
         (void)file_path(path, dir, files[i].name);
         rv = file_open(path, FILE_READ, &b->sources[i]);
     }
-    return failed(b, rv, "open", path);
+    return error_about(b->info, rv, "open", path);
 }
 
 static int copy_file(struct backup *b, struct file *from, const char *path)
@@ -102,7 +95,7 @@ static int copy_file(struct backup *b, struct file *from, const char *path)
     }
     rv = rv == 0 ? file_sync(to) : rv;
     file_close(to);
-    return failed(b, rv, "copy to", path);
+    return error_about(b->info, rv, "copy to", path);
 }
 
 /* The files of the chain are open as sources. */
@@ -160,13 +153,13 @@ static int on_entry(void *ctx, uint64_t seq, const struct entry *e)
 static int copy_log(struct backup *b)
 {
     struct wal_private *w = b->w;
+    struct log_reader reader = {on_entry, b, .keeps_batches = true};
     int rv = commit_force(w, b->info);
     uint64_t last = commit_durable_seq(w);
 
     rv = rv == 0 ? wal_private_open_copy(w, b->dir, &b->copy, b->info) : rv;
     if (rv == 0) {
-        rv = log_read_entries(w, compact_chain_to(w) + 1, last, on_entry, b,
-                              b->info);
+        rv = log_read(w, compact_chain_to(w) + 1, last, &reader, b->info);
         rv = rv == 0 ? commit_force(b->copy, b->info) : rv;
         wal_private_close(b->copy);
     }
@@ -178,8 +171,8 @@ static int copy_all(struct backup *b)
     const struct snapshot_manifest *chain = &b->w->compaction.chain;
     int rv = claim(b);
 
-    rv = rv == 0 ? failed(b, file_restrict_dir(b->dir, b->w->dir),
-                          "restrict the mode of", b->dir)
+    rv = rv == 0 ? error_about(b->info, file_restrict_dir(b->dir, b->w->dir),
+                               "restrict the mode of", b->dir)
                  : rv;
     rv = rv == 0 ? open_streams(b) : rv;
     rv = rv == 0 ? copy_chain(b, WAL_STREAMS, &b->streams) : rv;
@@ -212,7 +205,7 @@ int wal_backup(wal_t *wal, const char *dir)
     }
     b->w = w;
     b->info = &info;
-    rv = directory_make(dir, &b->dir, &info);
+    rv = directory_make(dir, b->dir, &info);
     if (rv == 0) {
         visit_enter(w);
         rv = copy_all(b);
@@ -225,7 +218,6 @@ int wal_backup(wal_t *wal, const char *dir)
                       dir);
     }
     snapshot_manifest_clear(&b->streams);
-    free(b->dir);
     free(b);
     return error_return(rv, &info);
 }

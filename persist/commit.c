@@ -28,7 +28,6 @@
 #include "util/block.h"
 
 enum {
-    NS_PER_MS = 1000000,
     CHUNK_BYTES = 64 * 1024,
     FILE_TRIES = 3, /* the creation of a file can be canceled */
     WAIT_MS = 100,
@@ -42,9 +41,8 @@ enum {
 /* Why the log gets no further segment; 0: it does. */
 static int space_error(const struct wal_private *w)
 {
-    struct raftlog_stats stats;
+    struct raftlog_stats stats = wal_log_stats(w);
 
-    raftlog_get_stats(w->log, &stats);
     return stats.no_files ? ERR_FILES : stats.no_space ? ERR_NOSPACE : 0;
 }
 

@@ -15,6 +15,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "persist/error.h"
 #include "persist/merge.h"
 #include "persist/run.h"
 #include "util/number.h"
@@ -26,7 +27,8 @@ enum {
     /* A run reads at most this multiple of its memory, so that even a short
      * process releases a part of a long log. */
     RUN_READ_FACTOR = 3,
-    UNMERGED_FILES_MAX = 16, /* a merge needs buffers for each */
+    UNMERGED_FILES_MAX = 32,    /* a merge needs buffers for each */
+    REPORT_BYTES = 1024 * 1024, /* of a new base, see compact_space_merged */
     /* At rest, this part of the base or the log is worth a compaction. */
     REST_PART = 8,
     REST_BYTES_MIN = 1024 * 1024,
@@ -80,13 +82,9 @@ void compact_end(struct wal_private *w, int rv, uint64_t started_ns)
 int compact_begin(struct wal_private *w, uint64_t from, uint64_t to,
                   struct snapshot_writer **out, struct err_info *info)
 {
-    struct snapshot_meta meta;
+    struct snapshot_meta meta = {.from = from, .to = to, .to_term = 1};
 
-    memset(&meta, 0, sizeof meta);
     memcpy(meta.cluster_id, w->cluster_id, sizeof meta.cluster_id);
-    meta.from = from;
-    meta.to = to;
-    meta.to_term = 1;
     w->compaction.next_live = w->compaction.live;
     if (from == 0) {
         live_clear(&w->compaction.next_live);
@@ -97,7 +95,8 @@ int compact_begin(struct wal_private *w, uint64_t from, uint64_t to,
 struct target {
     struct snapshot_writer *writer;
     struct throttle *throttle;
-    unsigned n_passes; /* 2 if each record is read too */
+    unsigned n_passes;                   /* 2 if each record is read too */
+    uint64_t live_bytes, reported_bytes; /* if a merge writes the base */
 };
 
 static int on_record(void *ctx, const struct snapshot_record *record)
@@ -106,6 +105,12 @@ static int on_record(void *ctx, const struct snapshot_record *record)
     uint64_t bytes = record->key.size + record->value.size;
     int rv = snapshot_writer_add(t->writer, record);
 
+    if (t->live_bytes > 0 && snapshot_writer_raw_bytes(t->writer) >=
+                                 t->reported_bytes + REPORT_BYTES) {
+        t->reported_bytes = snapshot_writer_raw_bytes(t->writer);
+        compact_space_merged(t->throttle->w,
+                             (double)t->reported_bytes / (double)t->live_bytes);
+    }
     live_update(&t->throttle->w->compaction.next_live,
                 checksum(record->key.data, record->key.size, 0),
                 record->kind == SNAPSHOT_KEY, bytes);
@@ -161,30 +166,17 @@ static int adopt(struct wal_private *w, const struct snapshot_file *file,
     return rv;
 }
 
-static int find_key_list(void *found, const char *name)
+/* Releases 1.0 and 1.1 listed the keys of each file of the program's snapshot.
+ * Nothing reads these lists. */
+static int delete_key_list(void *dir, const char *name)
 {
+    char path[FILE_PATH_MAX];
     int end = 0;
 
     (void)sscanf(name, "keys-%*16[0-9a-f].lz4%n", &end);
-    if (end > 0 && name[end] == '\0') {
-        memcpy(found, name, (size_t)end + 1);
-    }
-    return 0;
-}
-
-/* Releases 1.0 and 1.1 listed the keys of each file of the program's snapshot.
- * Nothing reads these lists. */
-static void delete_key_lists(const struct wal_private *w)
-{
-    for (unsigned i = 0; i <= SNAPSHOT_FILES_MAX; i++) {
-        char name[SNAPSHOT_NAME_MAX] = "", path[FILE_PATH_MAX];
-
-        (void)file_list(w->snapshot_dir, find_key_list, name);
-        if (name[0] == '\0' || file_path(path, w->snapshot_dir, name) != 0 ||
-            file_unlink(path) != 0) {
-            return;
-        }
-    }
+    return end > 0 && name[end] == '\0' && file_path(path, dir, name) == 0
+               ? file_unlink(path)
+               : 0;
 }
 
 int compact_finish(struct wal_private *w, struct snapshot_writer *writer,
@@ -203,7 +195,7 @@ int compact_finish(struct wal_private *w, struct snapshot_writer *writer,
     w->counters.writing_bytes += file.size;
     pthread_mutex_unlock(&w->lock);
     if (file.from == 0) {
-        delete_key_lists(w);
+        (void)file_list(w->snapshot_dir, delete_key_list, w->snapshot_dir);
     }
     return throttle_spend(throttle, 2 * file.size);
 }
@@ -249,6 +241,11 @@ static int on_entry(void *ctx, uint64_t seq, const struct entry *e)
     return rv;
 }
 
+static void on_announced(void *collect, struct bytes key)
+{
+    run_announce(&((struct collect *)collect)->run, key);
+}
+
 static int write_run(struct wal_private *w, struct run *run, uint64_t to,
                      struct throttle *throttle, struct err_info *info)
 {
@@ -261,11 +258,11 @@ static int write_run(struct wal_private *w, struct run *run, uint64_t to,
         return rv;
     }
     rv = run_write(run, from == 0, on_record,
-                   &(struct target){writer, throttle, 1});
+                   &(struct target){writer, throttle, 1, 0, 0});
     if (rv != 0) {
         snapshot_writer_abort(writer);
-        return err_set(info, rv, "cannot write a base or delta in %s: %s",
-                       w->snapshot_dir, err_text(rv));
+        return error_about(info, rv, "write a base or delta in",
+                           w->snapshot_dir);
     }
     return compact_finish(w, writer, throttle, info);
 }
@@ -277,10 +274,11 @@ static int step(struct wal_private *w, uint64_t to, struct throttle *throttle,
     struct collect c = {.throttle = throttle,
                         .bytes_max = w->compaction.limits.memory_bytes,
                         .space = compact_space_free(w)};
+    struct log_reader reader = {on_entry, &c, .announce = on_announced};
     int rv;
 
     run_init(&c.run, checksum(w->cluster_id, sizeof w->cluster_id, to));
-    rv = log_read(w, compact_chain_to(w) + 1, to, on_entry, &c, info);
+    rv = log_read(w, compact_chain_to(w) + 1, to, &reader, info);
     if (rv == 0 || rv == RUN_FULL) {
         rv = write_run(w, &c.run, c.last, throttle, info);
     }
@@ -300,34 +298,34 @@ static int step(struct wal_private *w, uint64_t to, struct throttle *throttle,
 /* Return the disk space for a merge of the files from index `first` on. */
 static uint64_t merge_bytes(const struct compaction *c, unsigned first)
 {
-    uint64_t bytes = snapshot_chain_bytes(&c->chain, first);
-
-    bytes += bytes / 8;
-    return first == 0 && c->live.unit > 0
-               ? number_min(bytes, 2 * live_bytes(&c->live))
-               : bytes;
+    return compact_space_of_merge(snapshot_chain_bytes(&c->chain, first),
+                                  first == 0 ? &c->live : NULL);
 }
 
-/* As snapshot_merge_first, which cannot see how much a tombstone frees, or
- * that the program is at rest. A merge of deltas that are half as large as the
- * base takes the base along, or the next one would write them again. */
+/* As snapshot_merge_first, which cannot see how much a tombstone frees, that
+ * the program is at rest, or that the deltas leave little space to the log. A
+ * merge of deltas that are half as large as the base takes the base along, or
+ * the next one would write them again. */
 static unsigned merge_first(struct wal_private *w)
 {
     const struct compaction *c = &w->compaction;
     uint64_t deltas = snapshot_chain_bytes(&c->chain, 1);
     unsigned first = snapshot_merge_first(&c->chain);
-    bool pays;
+    bool pays, is_crowded;
 
     if (c->chain.n_files == 0) {
         return 0;
     }
+    pthread_mutex_lock(&w->lock);
+    is_crowded = deltas >= raftlog_usage(w->log).limit_bytes;
+    pthread_mutex_unlock(&w->lock);
     pays =
         estimate_is_mostly_dead(&c->live, c->chain.files[0].size + deltas,
                                 c->chain.files[0].n_records,
                                 compact_delta_records(&c->chain)) ||
         (first < c->chain.n_files && snapshot_chain_bytes(&c->chain, first) >=
                                          c->chain.files[0].size / 2) ||
-        (c->is_resting && deltas >= REST_BYTES_MIN &&
+        ((c->is_resting || is_crowded) && deltas >= REST_BYTES_MIN &&
          deltas >= c->chain.files[0].size / REST_PART);
     if (pays && merge_bytes(c, 0) <= compact_space_free(w)) {
         return 0;
@@ -351,7 +349,8 @@ bool compact_merge_is_due(struct wal_private *w)
 int compact_merge(struct wal_private *w, unsigned first,
                   struct throttle *throttle, struct err_info *info)
 {
-    struct target m = {NULL, throttle, 2};
+    struct target m = {NULL, throttle, 2,
+                       first == 0 ? live_bytes(&w->compaction.live) : 0, 0};
     uint64_t bytes = merge_bytes(&w->compaction, first);
     uint64_t from = w->compaction.chain.files[first].from;
     int rv = compact_space_take_for_merge(w, bytes, info);
@@ -364,28 +363,34 @@ int compact_merge(struct wal_private *w, unsigned first,
     info->message[0] = '\0';
     rv = merge_chain(w->snapshot_dir, &w->compaction.chain, first, on_record,
                      &m, info);
-    if (rv != 0) {
+    if (rv == 0) {
+        rv = compact_finish(w, m.writer, throttle, info);
+    } else {
         snapshot_writer_abort(m.writer);
-        return info->message[0] != '\0'
-                   ? rv
-                   : err_set(info, rv, "cannot merge the files in %s: %s",
-                             w->snapshot_dir, err_text(rv));
     }
-    return compact_finish(w, m.writer, throttle, info);
+    compact_space_merged(w, 0);
+    return info->message[0] != '\0'
+               ? rv
+               : error_about(info, rv, "merge the files in", w->snapshot_dir);
 }
 
-/* Merge files if that is due. Until the chain reaches `to`, one merge at the
- * end is cheaper than several, unless files or dead data pile up. A lack of
- * disk space is an error only when the chain is full. */
+/* Merge files if that is due. Until the chain reaches `to`, and while the log
+ * is too long, one later merge is cheaper than several, unless files or dead
+ * data pile up. A lack of disk space is an error only when the chain is full.
+ */
 static int merge_if_due(struct wal_private *w, uint64_t to,
                         struct throttle *throttle, struct err_info *info)
 {
     const struct compaction *c = &w->compaction;
     uint64_t bytes = snapshot_chain_bytes(&c->chain, 0);
     unsigned first = merge_first(w);
-    bool waits =
-        compact_chain_to(w) < to && c->chain.n_files < UNMERGED_FILES_MAX &&
-        bytes < live_bytes(&c->live) * 2 && bytes < compact_space_free(w) / 4;
+
+    pthread_mutex_lock(&w->lock);
+    bool has_more = compact_chain_to(w) < to || pace_is_behind(w);
+    pthread_mutex_unlock(&w->lock);
+    bool waits = has_more && c->chain.n_files < UNMERGED_FILES_MAX &&
+                 bytes < live_bytes(&c->live) * 2 &&
+                 bytes < compact_space_free(w) / 4;
     int rv = first < c->chain.n_files && !waits
                  ? compact_merge(w, first, throttle, info)
                  : 0;
@@ -421,7 +426,7 @@ static uint64_t release_point(struct wal_private *w, uint64_t covered)
     uint64_t file = wal_option_get(w, WAL_OPTION_FILE_SIZE);
     uint64_t oldest = raftlog_release_point_to_free(w->log, 0);
     uint64_t through = covered;
-    struct raftlog_stats log;
+    struct raftlog_stats log = wal_log_stats(w);
 
     if (bytes > 0) { /* rounded up to files, plus the active one */
         uint64_t old = raftlog_release_point_by_size(
@@ -432,7 +437,6 @@ static uint64_t release_point(struct wal_private *w, uint64_t covered)
         uint64_t old = raftlog_release_point_by_age(w->log, seconds * 1000);
         through = old < through ? old : through;
     }
-    raftlog_get_stats(w->log, &log);
     if ((log.no_space || compact_space_lacks_file(w)) && oldest <= covered) {
         uint64_t needed =
             raftlog_release_point_to_free(w->log, compact_space_lacking(w));

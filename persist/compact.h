@@ -65,6 +65,11 @@ int compact_space_take(struct wal_private *w, uint64_t bytes,
                        struct err_info *info);
 /* Return the size of the largest file that can be written now. */
 uint64_t compact_space_free(struct wal_private *w);
+/* Return the space for a merge of files with this size. For a base, `live` is
+ * the sample of its keys; otherwise it is NULL. */
+uint64_t compact_space_of_merge(uint64_t file_bytes, const struct live *live);
+/* A merge has written this share of a base; 0: it has ended. */
+void compact_space_merged(struct wal_private *w, double share);
 /* As compact_space_take, but a small merge may begin without all of its space,
  * and then fail with ERR_NOSPACE. */
 int compact_space_take_for_merge(struct wal_private *w, uint64_t bytes,
@@ -88,7 +93,7 @@ void compact_space_check_small(struct wal_private *w);
 /* Undo that, unless compaction.lock is taken. The caller holds no lock. */
 void compact_space_give_up(struct wal_private *w);
 /* Set the space that the log leaves free, which depends on the retention
- * options and the data. The caller holds `lock`. */
+ * options, the data and compact_running. The caller holds `lock`. */
 void compact_space_limit_log(struct wal_private *w);
 /* Return how much space a small disk or a refused entry lacks. The caller holds
  * `lock`. */
@@ -112,8 +117,12 @@ int compact_auto_start(wal_t *wal, struct err_info *info);
 void compact_auto_stop(struct wal_private *w);
 /* Whether automatic compaction would start now. The caller holds no lock. */
 bool compact_is_due(struct wal_private *w);
-/* Compact all entries appended so far. Takes compaction.lock; the caller holds
- * no lock. */
+/* Compact all entries appended so far. COMPACT_MANUAL also merges all files
+ * into one base, and shrinks the log. */
+enum compact_mode { COMPACT_LIMITED, COMPACT_FAST, COMPACT_MANUAL };
+int compact_all(struct wal_private *w, enum compact_mode mode,
+                struct err_info *info);
+/* The same in one of the first two modes. The caller holds no lock. */
 int compact_now(struct wal_private *w, bool limited, struct err_info *info);
 /* After an append has found no space, wait for the thread to make some. Returns
  * whether to try again. `wait` begins as zeroes. The caller holds no lock. */

@@ -12,10 +12,10 @@
  * next process runs the compaction that it has left due, for up to WAIT_MS. */
 #include "persist/compact.h"
 
+#include "persist/error.h"
 #include "util/number.h"
 
 enum {
-    NS_PER_MS = 1000000,
     CHECK_MS = 200,
     REST_MS = 3000,
     SLEEP_MS = 1000,  /* between checks while stopped */
@@ -142,22 +142,19 @@ bool compact_await_space(struct wal_private *w, struct space_wait *wait)
 
 /* ---- whether it is due ----------------------------------------------------*/
 
+/* The caller of this function and the next holds `lock`. */
 static bool is_demanded(struct wal_private *w, uint64_t n_entries)
 {
     uint64_t limit = wal_option_get(w, WAL_OPTION_COMPACT_LOG_BYTES);
     const struct estimate *e = &w->estimate;
-    struct raftlog_stats log;
-    bool is_dead;
+    struct raftlog_stats log = wal_log_stats(w);
 
-    pthread_mutex_lock(&w->lock);
-    raftlog_get_stats(w->log, &log);
-    is_dead = estimate_is_mostly_dead(&e->live, w->counters.chain_bytes,
-                                      e->n_base_records,
-                                      e->n_delta_records + n_entries);
-    log.no_space |= compact_space_lacks_file(w);
-    log.no_space |= log.n_segments > 1 && compact_space_is_tight(w);
-    pthread_mutex_unlock(&w->lock);
-    return log.no_space || is_dead || (limit > 0 && wal_log_bytes(w) >= limit);
+    return log.no_space || compact_space_lacks_file(w) ||
+           (log.n_segments > 1 && compact_space_is_tight(w)) ||
+           (limit > 0 && wal_log_bytes(w) >= limit) ||
+           estimate_is_mostly_dead(&e->live, w->counters.chain_bytes,
+                                   e->n_base_records,
+                                   e->n_delta_records + n_entries);
 }
 
 /* By default, few large entries count too. Another threshold is exact. */
@@ -174,30 +171,34 @@ bool compact_is_due(struct wal_private *w)
     double ratio = (double)wal_option_get(w, WAL_OPTION_COMPACT_RATIO) / 100;
     uint64_t n_entries;
     double superseded = estimate_superseded(w, &n_entries);
-    bool is_dead;
+    bool is_due;
 
-    if (n_entries > 0 && is_demanded(w, n_entries)) {
-        return true;
-    }
-    if (!reaches_threshold(w, n_entries)) {
-        return false;
-    }
-    /* The superseded entries can be few, but large. */
     pthread_mutex_lock(&w->lock);
-    is_dead = estimate_has_dead_share(w, ratio);
+    /* The superseded entries can be few, but large. */
+    is_due = superseded >= ratio || estimate_has_dead_share(w, ratio);
+    is_due = is_due && reaches_threshold(w, n_entries);
+    is_due = is_due || (n_entries > 0 && is_demanded(w, n_entries));
     pthread_mutex_unlock(&w->lock);
-    return is_dead || superseded >= ratio;
+    return is_due;
 }
 
 /* ---- compacting -----------------------------------------------------------*/
 
-/* The caller holds compaction.lock. */
-static int compact_all(struct wal_private *w, bool limited,
-                       struct err_info *info)
+static uint64_t written_bytes(struct wal_private *w)
 {
+    pthread_mutex_lock(&w->lock);
+    uint64_t bytes = wal_log_stats(w).written_bytes;
+    pthread_mutex_unlock(&w->lock);
+    return bytes;
+}
+
+int compact_all(struct wal_private *w, enum compact_mode mode,
+                struct err_info *info)
+{
+    bool limited = mode == COMPACT_LIMITED;
     uint64_t started = wal_now_ns(w);
     struct throttle throttle;
-    uint64_t to;
+    uint64_t to, written;
     int rv;
 
     info->message[0] = '\0';
@@ -213,16 +214,22 @@ static int compact_all(struct wal_private *w, bool limited,
     rv = limited && compact_must_end(w) ? ERR_STOPPED : 0;
     pthread_mutex_unlock(&w->lock);
     rv = rv == 0 ? commit_force(w, info) : rv;
-    if (rv == 0) {
-        throttle_start(&throttle, w, limited);
-        rv = compact_range(w, to, &throttle, info);
+    written = written_bytes(w);
+    throttle_start(&throttle, w, limited);
+    rv = rv == 0 ? compact_range(w, to, &throttle, info) : rv;
+    if (rv == 0 && mode == COMPACT_MANUAL && w->compaction.chain.n_files > 1) {
+        rv = compact_merge(w, 0, &throttle, info);
+    }
+    if (rv == 0 && mode == COMPACT_MANUAL) {
+        compact_release(w);
+        compact_shrink(w, written);
+    }
+    if (mode != COMPACT_MANUAL || w->compaction.keeps_reserve) {
         compact_space_keep(w);
     }
     compact_end(w, rv, started);
-    if (rv != 0 && info->message[0] == '\0') {
-        (void)err_set(info, rv, "cannot compact %s: %s", w->dir, err_text(rv));
-    }
-    return rv;
+    return info->message[0] != '\0' ? rv
+                                    : error_about(info, rv, "compact", w->dir);
 }
 
 int compact_now(struct wal_private *w, bool limited, struct err_info *info)
@@ -230,7 +237,7 @@ int compact_now(struct wal_private *w, bool limited, struct err_info *info)
     int rv;
 
     pthread_mutex_lock(&w->compaction.lock);
-    rv = compact_all(w, limited, info);
+    rv = compact_all(w, limited ? COMPACT_LIMITED : COMPACT_FAST, info);
     pthread_mutex_unlock(&w->compaction.lock);
     return rv;
 }
@@ -260,16 +267,6 @@ static bool has_own_thresholds(const struct wal_private *w)
            wal_option_is_chosen(w, WAL_OPTION_COMPACT_LOG_BYTES);
 }
 
-static void shrink(struct wal_private *w)
-{
-    struct raftlog_stats log;
-
-    pthread_mutex_lock(&w->lock);
-    raftlog_get_stats(w->log, &log);
-    pthread_mutex_unlock(&w->lock);
-    compact_shrink(w, log.written_bytes);
-}
-
 /* Compact if that is due, and release what the log need not keep. With
  * `shrinks`, also return its free files. *is_due tells whether it was due. */
 static int run_pass(struct wal_private *w, bool shrinks, bool *is_due)
@@ -291,14 +288,14 @@ static int run_pass(struct wal_private *w, bool shrinks, bool *is_due)
     pthread_mutex_lock(&w->lock);
     c->is_idle &= !*is_due;
     pthread_mutex_unlock(&w->lock);
-    rv = *is_due ? compact_all(w, true, &info) : 0;
+    rv = *is_due ? compact_all(w, COMPACT_LIMITED, &info) : 0;
     compact_release(w); /* more segments may have reached an age limit */
     pthread_mutex_lock(&w->lock);
     c->is_idle = !*is_due || (rv != 0 && rv != ERR_STOPPED);
     pthread_mutex_unlock(&w->lock);
     if (rv != ERR_STOPPED &&
         (shrinks || (rests && compact_has_dead_files(w)))) {
-        shrink(w);
+        compact_shrink(w, written_bytes(w));
     }
     c->rest_ns = rests && rv != ERR_STOPPED ? UINT64_MAX : c->rest_ns;
     c->is_resting = false;
@@ -403,7 +400,7 @@ void compact_auto_stop(struct wal_private *w)
     if (catches_up && compact_is_due(w)) {
         (void)run_pass(w, true, &is_due);
     } else if (is_running(w) && commit_failure(w, NULL) == 0) {
-        shrink(w);
+        compact_shrink(w, written_bytes(w));
     }
     pthread_mutex_lock(&w->lock);
     c->stop = true;

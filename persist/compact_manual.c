@@ -1,9 +1,10 @@
 /* Implements manual compaction.
  *
  * It reads the log, like the automatic compaction, so it never changes the
- * state. The new base is then compared with the program's store, in key order.
- * A difference counts only if no append was in progress during the call,
- * because other threads change the log and the store at different times. */
+ * state. The new base is then compared with the program's store, by sums of
+ * hashes, which need no common order. A difference counts only if no append was
+ * in progress during the call, because other threads change the log and the
+ * store at different times. */
 #include "persist/compact.h"
 
 #include <stdlib.h>
@@ -15,58 +16,36 @@
 #include "persist/visit.h"
 #include "util/number.h"
 
-/* ---- the compaction -------------------------------------------------------*/
-
-/* Write all entries through `to`, and all files of the chain, into one base. */
-static int compact(struct wal_private *w, uint64_t *to, struct err_info *info)
-{
-    uint64_t started = wal_now_ns(w);
-    struct raftlog_stats log;
-    struct throttle throttle;
-    int rv;
-
-    pthread_mutex_lock(&w->lock);
-    *to = raftlog_last_index(w->log);
-    estimate_cut(&w->estimate);
-    pthread_mutex_unlock(&w->lock);
-    rv = commit_force(w, info);
-    pthread_mutex_lock(&w->lock);
-    raftlog_get_stats(w->log, &log);
-    pthread_mutex_unlock(&w->lock);
-    throttle_start(&throttle, w, false);
-    rv = rv == 0 ? compact_range(w, *to, &throttle, info) : rv;
-    if (rv == 0 && w->compaction.chain.n_files > 1) {
-        rv = compact_merge(w, 0, &throttle, info);
-    }
-    if (rv == 0) {
-        compact_release(w);
-        compact_shrink(w, log.written_bytes);
-    }
-    compact_end(w, rv, started);
-    if (w->compaction.keeps_reserve) {
-        compact_space_keep(w);
-    }
-    return rv;
-}
-
 /* ---- the comparison -------------------------------------------------------*/
+
+struct digest {
+    uint64_t n_keys;
+    uint64_t keys, pairs; /* sums of hashes */
+};
 
 struct comparison {
     void *engine;
     int (*get_all_keys)(void *engine, char ***keys, int *count);
     int (*get_value)(void *engine, const char *key, char **value);
     struct wal_private *w;
-    char **keys; /* of the store, sorted */
-    int n_keys, next;
-    const char *difference; /* the first one, as part of the message */
-    bool is_skipped;        /* for an append, or a zero byte in the log */
+    char **keys; /* of the store */
+    int n_keys;
+    struct digest log, store;
+    bool is_skipped; /* for an append, or a zero byte in the log */
 };
 
-static int by_bytes(const void *a, const void *b)
+static void digest_add(struct digest *d, struct bytes key, struct bytes value)
 {
-    const char *const *x = a;
-    const char *const *y = b;
-    return strcmp(*x, *y); /* by unsigned bytes, like snapshot files */
+    uint64_t hash = checksum(key.data, key.size, 0);
+
+    d->n_keys++;
+    d->keys += hash;
+    d->pairs += checksum(value.data, value.size, hash);
+}
+
+static int by_text(const void *a, const void *b)
+{
+    return strcmp(*(char *const *)a, *(char *const *)b);
 }
 
 static int list_keys(struct comparison *c)
@@ -87,33 +66,27 @@ static int list_keys(struct comparison *c)
             return ERR_STOPPED;
         }
     }
-    if (n > 1) {
-        qsort(keys, (size_t)n, sizeof *keys, by_bytes);
-    }
     return 0;
 }
 
-/* Compare the next key of the store with its value in the log, which is NULL if
- * the log lacks the key. */
-static int compare_next(struct comparison *c, const struct bytes *logged)
+/* A key that the list repeats counts once if the list is sorted. */
+static int read_store(struct comparison *c)
 {
-    const char *key = c->keys[c->next];
-    char *value = NULL;
+    c->store = (struct digest){0, 0, 0};
+    for (int i = 0; i < c->n_keys; i++) {
+        char *value = NULL;
 
-    while (c->next < c->n_keys && strcmp(c->keys[c->next], key) == 0) {
-        c->next++;
+        if (i > 0 && strcmp(c->keys[i - 1], c->keys[i]) == 0) {
+            continue;
+        }
+        if (c->get_value(c->engine, c->keys[i], &value) != 0) {
+            return ERR_STOPPED;
+        }
+        if (value != NULL) {
+            digest_add(&c->store, bytes_of(c->keys[i]), bytes_of(value));
+        }
+        free(value);
     }
-    if (c->get_value(c->engine, key, &value) != 0) {
-        return ERR_STOPPED;
-    }
-    if (value == NULL || logged == NULL) {
-        c->difference = value != NULL    ? "has a key that is not in"
-                        : logged != NULL ? "lacks a key of"
-                                         : NULL;
-    } else if (bytes_compare(bytes_of(value), *logged) != 0) {
-        c->difference = "has another value than";
-    }
-    free(value);
     return 0;
 }
 
@@ -125,24 +98,10 @@ static bool has_zero_byte(struct bytes b)
 static int on_record(void *comparison, const struct snapshot_record *r)
 {
     struct comparison *c = comparison;
-    int rv = 0;
 
     c->is_skipped |= has_zero_byte(r->key) || has_zero_byte(r->value);
-    while (rv == 0 && c->difference == NULL && !c->is_skipped) {
-        int order = c->next < c->n_keys
-                        ? bytes_compare(bytes_of(c->keys[c->next]), r->key)
-                        : 1;
-
-        if (order == 0) {
-            return compare_next(c, &r->value);
-        }
-        if (order < 0) {
-            rv = compare_next(c, NULL);
-        } else {
-            c->difference = "lacks a key of";
-        }
-    }
-    return rv;
+    digest_add(&c->log, r->key, r->value);
+    return 0;
 }
 
 static bool is_appending(struct wal_private *w, uint64_t after)
@@ -155,34 +114,39 @@ static bool is_appending(struct wal_private *w, uint64_t after)
     return is_busy;
 }
 
-/* The chain ends at `to`. */
-static int compare(struct comparison *c, uint64_t to, struct err_info *info)
+static int compare(struct comparison *c, struct err_info *info)
 {
     struct wal_private *w = c->w;
+    uint64_t to = compact_chain_to(w);
     int rv;
 
     visit_allow(w);
     rv = list_keys(c);
-    if (rv == 0 && w->compaction.chain.n_files > 0) {
+    if (rv == 0 && !c->is_skipped) {
         rv = merge_chain(w->snapshot_dir, &w->compaction.chain, 0, on_record, c,
                          info);
     }
-    while (rv == 0 && c->difference == NULL && !c->is_skipped &&
-           c->next < c->n_keys) {
-        rv = compare_next(c, NULL);
+    rv = rv == 0 && !c->is_skipped ? read_store(c) : rv;
+    if (rv == 0 && c->store.n_keys > c->log.n_keys && !is_appending(w, to)) {
+        qsort(c->keys, (size_t)c->n_keys, sizeof *c->keys, by_text);
+        rv = read_store(c);
     }
     if (rv == ERR_STOPPED) {
         return err_set(info, rv,
                        "a callback cannot list the keys or read a value; the "
                        "log is compacted and keeps its state");
     }
-    if (rv == 0 && c->difference != NULL && !c->is_skipped &&
+    if (rv == 0 && c->store.pairs != c->log.pairs && !c->is_skipped &&
         !is_appending(w, to)) {
-        return err_set(info, ERR_INVALID,
-                       "the store %s the log in %s, which keeps its state: "
-                       "fill the store by wal_recover at the start, and append "
-                       "every change, also each deletion",
-                       c->difference, w->dir);
+        return err_set(
+            info, ERR_INVALID,
+            "the store %s the log in %s, which keeps its state: "
+            "fill the store by wal_recover at the start, and append "
+            "every change, also each deletion",
+            c->store.n_keys > c->log.n_keys ? "has a key that is not in"
+            : c->store.keys != c->log.keys  ? "lacks a key of"
+                                            : "has another value than",
+            w->dir);
     }
     return rv;
 }
@@ -211,7 +175,6 @@ int wal_compact_logs(wal_t *wal, void *engine,
                            .get_value = get_value,
                            .w = wal_inside(wal)};
     struct err_info info = {0, ""};
-    uint64_t to;
     int rv;
 
     if (c.w == NULL) {
@@ -222,9 +185,9 @@ int wal_compact_logs(wal_t *wal, void *engine,
     }
     visit_host_enter(c.w);
     c.is_skipped = is_appending(c.w, UINT64_MAX);
-    rv = compact(c.w, &to, &info);
+    rv = compact_all(c.w, COMPACT_MANUAL, &info);
     if (rv == 0) {
-        UNWIND_WITH(leave, &c, rv = compare(&c, to, &info));
+        UNWIND_WITH(leave, &c, rv = compare(&c, &info));
     }
     leave(&c);
     return wal_return(c.w->dir, rv, &info);

@@ -9,6 +9,9 @@
  * finds the automatic compaction off. Only a full disk overrides the retention
  * options, so a log that retains files leaves just what its data need.
  *
+ * The log also leaves the space for a new base. Otherwise log and deltas could
+ * fill the disk with dead data that no merge can drop.
+ *
  * A quota that the free space does not show empties the reserve, once a file
  * has been refused. The log then has only its two files, until a reserve can be
  * created again.
@@ -32,6 +35,7 @@ enum {
     LAST_BYTES = 2 * 1024 * 1024,    /* of a small disk; they are never lent */
     LARGE_SPARE_BYTES = 1024 * 1024, /* free after the file of an entry */
     PROBE_PAUSE_S_MAX = 64,
+    AMPLE_BASES = 16, /* with this space, the pace alone keeps enough free */
     PLENTY = 4 /* the reserve grows by at most this part of the free space */
 };
 
@@ -54,10 +58,9 @@ static uint64_t wanted_bytes(const struct wal_private *w)
     const struct compaction *c = &w->compaction;
     uint64_t max = bytes_max(w);
     uint64_t bytes = RESERVE_BYTES_MIN;
-    struct raftlog_stats log;
+    struct raftlog_stats log = wal_log_stats(w);
     uint64_t data;
 
-    raftlog_get_stats(w->log, &log);
     data = snapshot_chain_bytes(&c->chain, 0) + log.pending_bytes +
            raftlog_plain_bytes(w->log, compact_chain_to(w) + 1);
     while (bytes < max && bytes < 2 * (data + MARGIN_BYTES)) {
@@ -99,34 +102,77 @@ static uint64_t working_bytes(const struct wal_private *w)
     return LAST_BYTES + 3 * data / USEFUL_BYTES * USEFUL_BYTES;
 }
 
-/* Return the space that the log leaves free in place of a filled reserve. The
- * caller holds `lock`. */
+/* Return the space that the log leaves free: for a base, or in place of a
+ * filled reserve. The caller holds `lock`. */
 static uint64_t left_bytes(const struct wal_private *w)
 {
     bool retains = wal_option_get(w, WAL_OPTION_RETAIN_BYTES) > 0 ||
                    wal_option_get(w, WAL_OPTION_RETAIN_SECONDS) > 0;
+    uint64_t bytes = retains && state_of(w) == SPACE_SMALL_DISK
+                         ? number_min(bytes_max(w), working_bytes(w))
+                         : bytes_max(w);
 
-    return retains && state_of(w) == SPACE_SMALL_DISK
-               ? number_min(bytes_max(w), working_bytes(w))
-               : bytes_max(w);
+    return number_max(compact_space_is_in_use(w) ? bytes : 0,
+                      w->compaction.base_bytes);
+}
+
+uint64_t compact_space_of_merge(uint64_t file_bytes, const struct live *live)
+{
+    uint64_t bytes = file_bytes + file_bytes / 8;
+
+    return live != NULL && live->unit > 0
+               ? number_min(bytes, live_bytes(live) * 4 / 3)
+               : bytes;
+}
+
+/* Return the space that the next base still needs. It is 0 if that would leave
+ * too little for the log: then the program gets the rest of the disk. It grows
+ * in steps, like working_bytes. The caller holds `lock`. */
+static uint64_t base_bytes(const struct wal_private *w)
+{
+    const struct compaction *c = &w->compaction;
+    const struct live *live = &w->estimate.live;
+    uint64_t space =
+        free_bytes(w) + raftlog_usage(w->log).file_bytes + c->reserve_bytes;
+    uint64_t all = compact_space_of_merge(
+        w->counters.chain_bytes + wal_log_bytes(w), live);
+    uint64_t bytes =
+        number_excess(all, (uint64_t)((double)all * c->merged_share));
+
+    if (!__atomic_load_n(&w->compact_running, __ATOMIC_RELAXED) ||
+        live->unit == 0 || space < bytes + all / 4 ||
+        space >= AMPLE_BASES * all) {
+        return 0;
+    }
+    return bytes > c->base_bytes + number_max(bytes / 8, USEFUL_BYTES)
+               ? bytes
+               : number_min(bytes, c->base_bytes);
 }
 
 void compact_space_limit_log(struct wal_private *w)
 {
     enum space_state state = state_of(w);
-    uint64_t left = state == SPACE_NORMAL ? 0 : left_bytes(w);
 
     if (!w->compaction.stop) { /* else the log is being closed */
-        raftlog_leave_free(w->log, state == SPACE_QUOTA ? UINT64_MAX : left);
+        w->compaction.base_bytes = base_bytes(w);
+        raftlog_leave_free(w->log,
+                           state == SPACE_QUOTA ? UINT64_MAX : left_bytes(w));
     }
+}
+
+void compact_space_merged(struct wal_private *w, double share)
+{
+    pthread_mutex_lock(&w->lock);
+    w->compaction.merged_share = share;
+    compact_space_limit_log(w);
+    pthread_mutex_unlock(&w->lock);
 }
 
 /* Return how much the disk lacks for the file of a large entry. */
 static uint64_t lacking_for(const struct wal_private *w, uint64_t entry_bytes)
 {
     struct raftlog_usage log = raftlog_usage(w->log);
-    uint64_t left =
-        compact_space_is_in_use(w) && log.n_segments >= 2 ? left_bytes(w) : 0;
+    uint64_t left = log.n_segments >= 2 ? left_bytes(w) : 0;
 
     return entry_bytes == 0
                ? 0

@@ -2,78 +2,55 @@
 
 #include <errno.h>
 #include <limits.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "persist/error.h"
 #include "util/file.h"
 
-static int make_absolute(const char *dir, char **path)
+static int make_absolute(const char *dir, char path[DIRECTORY_PATH_MAX])
 {
-    char current[DIRECTORY_PATH_MAX + 1];
+    char current[DIRECTORY_PATH_MAX] = "";
 
-    if (strlen(dir) >= DIRECTORY_PATH_MAX) {
-        return ERR_INVALID;
-    }
-    if (dir[0] == '/') {
-        *path = strdup(dir);
-        return *path == NULL ? ERR_NOMEM : 0;
-    }
-    if (getcwd(current, sizeof current) == NULL) {
+    if (dir[0] != '/' && getcwd(current, sizeof current) == NULL) {
         return errno == ERANGE ? ERR_INVALID : err_from_errno(errno);
     }
-    if (strlen(current) + strlen(dir) + 2 > DIRECTORY_PATH_MAX) {
-        return ERR_INVALID;
-    }
-    *path = file_path_new(current, dir);
-    return *path == NULL ? ERR_NOMEM : 0;
+    return snprintf(path, DIRECTORY_PATH_MAX, "%s%s%s", current,
+                    dir[0] == '/' ? "" : "/", dir) < DIRECTORY_PATH_MAX
+               ? 0
+               : ERR_INVALID;
 }
 
-int directory_make(const char *dir, char **path, struct err_info *info)
+int directory_make(const char *dir, char path[DIRECTORY_PATH_MAX],
+                   struct err_info *info)
 {
-    char *absolute;
-    int rv = dir[0] == '\0' ? ERR_INVALID : make_absolute(dir, &absolute);
+    int rv = dir[0] == '\0' ? ERR_INVALID : make_absolute(dir, path);
 
     if (rv == ERR_INVALID) {
         return err_set(info, rv, "the directory's path is %s",
                        dir[0] == '\0' ? "empty" : "too long");
     }
-    if (rv == 0) {
-        rv = file_make_dir_durable(absolute);
-        if (rv == 0) {
-            *path = absolute;
-            return 0;
-        }
-        free(absolute);
-    }
+    rv = rv == 0 ? file_make_dir_durable(path) : rv;
     return rv == ERR_NOTFOUND
                ? err_set(info, rv,
                          "cannot create %s: its parent directory does not "
                          "exist; create that first",
                          dir)
-               : err_set(info, rv, "cannot create %s: %s", dir, err_text(rv));
+               : error_about(info, rv, "create", dir);
 }
 
-int directory_pin(char **path, struct file **pin, struct err_info *info)
+int directory_pin(char path[DIRECTORY_PATH_MAX], struct file **pin,
+                  struct err_info *info)
 {
     char pinned[FILE_PATH_MAX];
-    char *copy;
-    int rv;
+    int rv = file_pin_dir(path, pin, pinned);
 
-    *pin = NULL;
-    rv = file_pin_dir(*path, pin, pinned);
-    if (rv != 0) {
-        return rv == ERR_NOTFOUND ? 0
-                                  : err_set(info, rv, "cannot open %s: %s",
-                                            *path, err_text(rv));
+    if (rv == 0) {
+        strcpy(path, pinned); /* it is short */
     }
-    copy = strdup(pinned);
-    if (copy == NULL) {
-        return err_set(info, ERR_NOMEM, "out of memory");
-    }
-    free(*path);
-    *path = copy;
-    return 0;
+    return rv == ERR_NOTFOUND ? 0 : error_about(info, rv, "open", path);
 }
 
 void directory_name_in(char message[ERR_MESSAGE_MAX])

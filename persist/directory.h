@@ -7,16 +7,18 @@
 
 enum { DIRECTORY_PATH_MAX = 3800 };
 
-/* Create dir durably if it is missing; its parent must exist. *path is its
- * absolute path, which a later chdir does not change; caller frees. Errors:
+/* Create dir durably if it is missing; its parent must exist. `path` gets its
+ * absolute path, which a later chdir does not change. Errors:
  * ERR_INVALID empty or too long; ERR_NOTFOUND no parent; ERR_EXISTS not a
- * directory; ERR_ACCESS; ERR_NOSPACE; ERR_NOMEM; ERR_IO. */
-int directory_make(const char *dir, char **path, struct err_info *info);
+ * directory; ERR_ACCESS; ERR_NOSPACE; ERR_IO. */
+int directory_make(const char *dir, char path[DIRECTORY_PATH_MAX],
+                   struct err_info *info);
 
-/* Replace *path by one that also survives a rename of the directory, if the
- * system can. The caller closes *pin, which may be NULL. Errors: ERR_FILES;
+/* Replace `path` by one that also survives a rename of the directory, if the
+ * system can. Then it sets *pin, which the caller closes. Errors: ERR_FILES;
  * ERR_NOMEM. */
-int directory_pin(char **path, struct file **pin, struct err_info *info);
+int directory_pin(char path[DIRECTORY_PATH_MAX], struct file **pin,
+                  struct err_info *info);
 /* Replace such paths in a message by the present names, while they are pinned.
  */
 void directory_name_in(char message[ERR_MESSAGE_MAX]);

@@ -14,10 +14,7 @@ void entry_encode(const struct entry *e, void *out)
 {
     struct byte_writer w = byte_writer(out, entry_size(e));
 
-    if (e->kind == ENTRY_NOOP) {
-        return;
-    }
-    if (e->kind != ENTRY_BATCH) {
+    if (e->kind != ENTRY_NOOP && e->kind != ENTRY_BATCH) {
         byte_put_varint(&w, e->key.size);
         byte_put(&w, e->key.data, e->key.size);
     }
@@ -81,51 +78,28 @@ size_t entry_data_bytes(const struct entry *e)
     return bytes;
 }
 
-static int decode_batch(struct bytes payload, struct entry *out)
-{
-    struct bytes rest = payload;
-    struct entry op;
-
-    do {
-        if (!take_from_batch(&rest, &op)) {
-            return ERR_CORRUPT;
-        }
-    } while (rest.size > 0);
-    *out = (struct entry){ENTRY_BATCH, {NULL, 0}, payload};
-    return 0;
-}
-
 int entry_decode(uint8_t kind, const void *data, size_t size, struct entry *out)
 {
     struct byte_reader r = byte_reader(data, size);
-    struct entry e = {(enum entry_kind)kind, {NULL, 0}, {NULL, 0}};
-    uint64_t key_size;
+    struct entry e = {(enum entry_kind)kind, {NULL, 0}, {data, size}}, op;
+    struct bytes rest = e.value;
+    bool is_valid = kind == ENTRY_NOOP && size == 0;
 
-    switch (kind) {
-    case ENTRY_NOOP:
-        if (size != 0) {
+    if (kind == ENTRY_BATCH) {
+        do {
+            is_valid = take_from_batch(&rest, &op);
+        } while (is_valid && rest.size > 0);
+    } else if (kind == ENTRY_SET || kind == ENTRY_DEL || kind == ENTRY_MOD) {
+        uint64_t key_size = byte_get_varint(&r);
+
+        if (r.failed || key_size > byte_left(&r)) {
             return ERR_CORRUPT;
         }
-        *out = e;
-        return 0;
-    case ENTRY_BATCH:
-        return decode_batch((struct bytes){data, size}, out);
-    case ENTRY_SET:
-    case ENTRY_DEL:
-    case ENTRY_MOD:
-        break;
-    default:
-        return ERR_CORRUPT;
+        e.key = (struct bytes){r.at, (size_t)key_size};
+        e.value = (struct bytes){r.at + key_size, byte_left(&r) - e.key.size};
+        is_valid = kind != ENTRY_DEL || e.value.size == 0;
     }
-    key_size = byte_get_varint(&r);
-    if (r.failed || key_size > byte_left(&r)) {
-        return ERR_CORRUPT;
-    }
-    e.key.size = (size_t)key_size;
-    e.key.data = byte_get(&r, e.key.size);
-    e.value.size = byte_left(&r);
-    e.value.data = byte_get(&r, e.value.size);
-    if (kind == ENTRY_DEL && e.value.size != 0) {
+    if (!is_valid) {
         return ERR_CORRUPT;
     }
     *out = e;

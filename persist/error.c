@@ -22,57 +22,38 @@ const char *persist_version(void)
 
 int error_number(int code)
 {
-    switch (code) {
-    case ERR_NOMEM:
-        return ENOMEM;
-    case ERR_NOSPACE:
-        return ENOSPC;
-    case ERR_CORRUPT:
-        return EBADMSG;
-    case ERR_VERSION:
-        return ENOTSUP;
-    case ERR_EXISTS:
-        return EEXIST;
-    case ERR_NOTFOUND:
-        return ENOENT;
-    case ERR_CLUSTER:
-    case ERR_INVALID:
-        return EINVAL;
-    case ERR_BUSY:
-    case ERR_LOCKED:
-        return EBUSY;
-    case ERR_RANGE:
-    case ERR_GAP:
-        return ERANGE;
-    case ERR_TOOBIG:
-        return EMSGSIZE;
-    case ERR_AGAIN:
-        return EAGAIN;
-    case ERR_STOPPED:
-        return ECANCELED;
-    case ERR_ACCESS:
-        return EACCES;
-    case ERR_FILES:
-        return EMFILE;
-    case ERR_READONLY:
-        return EROFS;
-    default:
-        return EIO;
-    }
+    static const int numbers[] = {
+        [-ERR_NOMEM] = ENOMEM,      [-ERR_NOSPACE] = ENOSPC,
+        [-ERR_CORRUPT] = EBADMSG,   [-ERR_VERSION] = ENOTSUP,
+        [-ERR_EXISTS] = EEXIST,     [-ERR_NOTFOUND] = ENOENT,
+        [-ERR_CLUSTER] = EINVAL,    [-ERR_INVALID] = EINVAL,
+        [-ERR_BUSY] = EBUSY,        [-ERR_LOCKED] = EBUSY,
+        [-ERR_RANGE] = ERANGE,      [-ERR_GAP] = ERANGE,
+        [-ERR_TOOBIG] = EMSGSIZE,   [-ERR_AGAIN] = EAGAIN,
+        [-ERR_STOPPED] = ECANCELED, [-ERR_ACCESS] = EACCES,
+        [-ERR_FILES] = EMFILE,      [-ERR_READONLY] = EROFS,
+    };
+    size_t i = -(size_t)code;
+
+    return i < sizeof numbers / sizeof *numbers && numbers[i] != 0 ? numbers[i]
+                                                                   : EIO;
+}
+
+int error_about(struct err_info *info, int code, const char *verb,
+                const char *path)
+{
+    return code == 0 ? 0
+                     : err_set(info, code, "cannot %s %s: %s", verb, path,
+                               err_text(code));
 }
 
 int error_return(int code, const struct err_info *info)
 {
     const char *text = info != NULL ? info->message : "";
 
-    if (code == 0) {
-        return 0;
-    }
-    (void)snprintf(message, sizeof message, "%s",
-                   text[0] != '\0' ? text : err_text(code));
-    directory_name_in(message);
-    errno = error_number(code);
-    return -1;
+    return code == 0
+               ? 0
+               : error_say(code, "%s", text[0] != '\0' ? text : err_text(code));
 }
 
 int error_say(int code, const char *format, ...)
@@ -82,6 +63,7 @@ int error_say(int code, const char *format, ...)
     va_start(args, format);
     (void)vsnprintf(message, sizeof message, format, args);
     va_end(args);
+    directory_name_in(message);
     errno = error_number(code);
     return -1;
 }

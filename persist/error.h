@@ -10,6 +10,9 @@ int error_return(int code, const struct err_info *info);
 /* The same with a formatted message. */
 int error_say(int code, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
+/* Unless code is 0, set the message "cannot VERB PATH: CAUSE". Returns code. */
+int error_about(struct err_info *info, int code, const char *verb,
+                const char *path);
 /* Return the errno value of a code. */
 int error_number(int code);
 

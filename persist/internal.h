@@ -10,8 +10,8 @@
  *   snapshots.c     struct streams    the snapshot of the program
  *   visit.c         struct visit      calls during callbacks
  *
- * open.c creates and closes the handle. log_read.c reads entries in pieces,
- * recover.c replays them, wal.c and append.c are the API.
+ * open.c creates and closes the handle, and log_read.c reads entries in pieces.
+ * wal.c, append.c and recover.c are the API.
  *
  * Lock order:
  *   compaction.lock  the chain of base and deltas; held during a compaction and
@@ -36,6 +36,8 @@
 #include "util/histogram.h"
 #include "raftlog/raftlog.h"
 #include "snapshot/snapshot.h"
+
+enum { NS_PER_MS = 1000000, NS_PER_S = 1000000000 };
 
 enum {
     WAL_OPTION_END = WAL_OPTION_STRICT_END + 1,
@@ -186,6 +188,8 @@ struct compaction {
     uint64_t probe_ns;      /* with a quota, no reserve is created before */
     uint64_t probe_pause_s; /* the last such pause */
     /* The rest is guarded by wal_private.lock. */
+    uint64_t base_bytes; /* the log leaves them free for a new base */
+    double merged_share; /* of that base, during its merge */
     pthread_cond_t wake;
     unsigned n_urgent;   /* calls that wait for the compaction */
     unsigned n_entering; /* those of them in compact_enter */
@@ -233,8 +237,8 @@ struct wal_private {
     bool compact_running, incremental_running;
     struct wal_environment environment;
     unsigned n_forks; /* number of forks at open, see wal.c */
-    char *dir;
-    char *snapshot_dir;
+    char dir[WAL_PATH_MAX];
+    char snapshot_dir[WAL_PATH_MAX + sizeof "/snapshots"];
     uint8_t cluster_id[RAFTLOG_CLUSTER_ID_SIZE];
     struct file *dir_lock;
     struct file *dir_pin;
@@ -261,6 +265,15 @@ struct wal_private {
 static inline uint64_t wal_now_ns(const struct wal_private *w)
 {
     return w->environment.now_ns();
+}
+
+/* The caller holds `lock`. */
+static inline struct raftlog_stats wal_log_stats(const struct wal_private *w)
+{
+    struct raftlog_stats stats;
+
+    raftlog_get_stats(w->log, &stats);
+    return stats;
 }
 
 /* ---- wal.c ---- */
@@ -325,6 +338,7 @@ void commit_fail(struct wal_private *w, const struct err_info *info);
 void commit_wait(struct wal_private *w, int timeout_ms);
 
 /* ---- service.c ---- */
+uint64_t service_clock_ns(clockid_t clock);
 void service_init(struct service *s);
 void service_close(struct service *s);
 /* Fill in the callbacks of struct raftlog. */
@@ -378,31 +392,22 @@ double estimate_superseded(struct wal_private *w, uint64_t *n_entries);
 /* The caller holds `lock`. */
 void counters_reset(struct counters *c, uint64_t now_ns);
 void counters_compacted(struct counters *c, int rv, uint64_t ns);
-/* Return the bytes of log frames with entries after the chain. The caller of
- * the first function holds `lock`, and that of the second does not. */
-uint64_t wal_log_bytes_locked(const struct wal_private *w);
-uint64_t wal_log_bytes(struct wal_private *w);
+/* Return the bytes of log frames with entries after the chain. */
+uint64_t wal_log_bytes(const struct wal_private *w);
 
 /* ---- log_read.c ---- */
-/* Visit the entries first..last in order. The caller does not hold `lock`. A
- * non-zero return of cb stops and is returned. cb gets each operation of a
- * batch, all with the same sequence. */
-typedef int (*log_read_cb)(void *ctx, uint64_t seq, const struct entry *e);
+struct log_reader {
+    /* A non-zero return stops and is returned. The operations of a batch all
+     * have the same sequence. */
+    int (*visit)(void *ctx, uint64_t seq, const struct entry *e);
+    void *ctx;
+    bool keeps_batches; /* visit a batch once, as an entry of its own kind */
+    /* May be NULL. Gets most keys a little earlier, to prefetch memory. */
+    void (*announce)(void *ctx, struct bytes key);
+};
+/* Visit the entries first..last in order. The caller does not hold `lock`. */
 int log_read(struct wal_private *w, uint64_t first, uint64_t last,
-             log_read_cb cb, void *ctx, struct err_info *info);
-/* The same, but a batch is visited once, as an entry of its own kind. */
-int log_read_entries(struct wal_private *w, uint64_t first, uint64_t last,
-                     log_read_cb cb, void *ctx, struct err_info *info);
-
-/* ---- recover.c ---- */
-typedef int (*recover_cb)(void *ctx, uint8_t op, const char *key,
-                          const char *value);
-typedef int (*recover_bytes_cb)(void *ctx, const wal_op_t *op);
-int recover_replay_bytes(struct wal_private *w, recover_bytes_cb cb, void *ctx,
-                         struct err_info *info);
-/* Errors: also ERR_INVALID, a key or value has a zero byte. */
-int recover_replay(struct wal_private *w, recover_cb cb, void *ctx,
-                   struct err_info *info);
+             const struct log_reader *reader, struct err_info *info);
 
 /* ---- compact_auto.c ---- */
 /* Take compaction.lock. A compaction that holds it continues unthrottled, or

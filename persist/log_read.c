@@ -8,13 +8,13 @@
 #include <assert.h>
 #include <inttypes.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "persist/unwind.h"
 #include "util/array.h"
 #include "util/block.h"
 
 enum { PIECE_BYTES = 4 * 1024 * 1024 }; /* a full frame of the log */
+enum { ANNOUNCED_ENTRIES = 8 };
 
 struct piece {
     struct raftlog_entry *entries; /* neighbors share a block reference */
@@ -82,81 +82,63 @@ static int read_piece(struct wal_private *w, struct piece *p, uint64_t first,
     return rv != 0 ? rv : p->status;
 }
 
-static int visit(const struct piece *p, uint64_t first, log_read_cb cb,
-                 void *ctx, struct err_info *info)
+static int decode(const struct piece *p, size_t i, struct entry *out)
 {
-    for (size_t i = 0; i < p->n; i++) {
-        const struct raftlog_entry *e = &p->entries[i];
-        struct entry entry;
-        int rv = entry_decode(e->kind, e->data, e->size, &entry);
+    const struct raftlog_entry *e = &p->entries[i];
 
-        if (rv != 0) {
-            return err_set(info, rv,
+    return entry_decode(e->kind, e->data, e->size, out);
+}
+
+static int visit(const struct piece *p, uint64_t first,
+                 const struct log_reader *r, struct err_info *info)
+{
+    int rv = 0;
+
+    for (size_t i = 0; rv == 0 && i < p->n; i++) {
+        struct entry e, op;
+
+        if (r->announce != NULL && i + ANNOUNCED_ENTRIES < p->n &&
+            decode(p, i + ANNOUNCED_ENTRIES, &e) == 0) {
+            r->announce(r->ctx, e.key);
+        }
+        if (decode(p, i, &e) != 0) {
+            return err_set(info, ERR_CORRUPT,
                            "entry %" PRIu64 " of the log was not written by "
                            "this library: choose another directory",
                            first + i);
         }
-        rv = cb(ctx, first + i, &entry);
-        if (rv != 0) {
-            return rv;
+        if (e.kind != ENTRY_BATCH || r->keeps_batches) {
+            rv = r->visit(r->ctx, first + i, &e);
+            continue;
         }
-    }
-    return 0;
-}
-
-int log_read_entries(struct wal_private *w, uint64_t first, uint64_t last,
-                     log_read_cb cb, void *ctx, struct err_info *info)
-{
-    struct piece p;
-    int rv = 0;
-
-    memset(&p, 0, sizeof p);
-    while (rv == 0 && first <= last) {
-        rv = read_piece(w, &p, first, last);
-        if (rv != 0) {
-            int failure = commit_failure(w, info);
-
-            if (failure != 0) {
-                rv = failure;
-            } else {
-                (void)err_set(info, rv,
-                              "cannot read entry %" PRIu64 " of the log in "
-                              "%s: %s",
-                              first, w->dir, err_text(rv));
-            }
-            break;
+        while (rv == 0 && entry_next(&e, &op)) {
+            rv = r->visit(r->ctx, first + i, &op);
         }
-        assert(p.n > 0);
-        UNWIND_WITH(close_piece, &p, rv = visit(&p, first, cb, ctx, info));
-        first += p.n;
-        drop(&p);
-    }
-    close_piece(&p);
-    return rv;
-}
-
-struct reader {
-    log_read_cb cb;
-    void *ctx;
-};
-
-static int on_entry(void *reader, uint64_t seq, const struct entry *e)
-{
-    const struct reader *r = reader;
-    int rv = 0;
-
-    if (e->kind != ENTRY_BATCH) {
-        return r->cb(r->ctx, seq, e);
-    }
-    for (struct entry rest = *e, op; rv == 0 && entry_next(&rest, &op);) {
-        rv = r->cb(r->ctx, seq, &op);
     }
     return rv;
 }
 
 int log_read(struct wal_private *w, uint64_t first, uint64_t last,
-             log_read_cb cb, void *ctx, struct err_info *info)
+             const struct log_reader *reader, struct err_info *info)
 {
-    return log_read_entries(w, first, last, on_entry, &(struct reader){cb, ctx},
-                            info);
+    struct piece p = {0};
+    int rv = 0;
+
+    while (rv == 0 && first <= last) {
+        rv = read_piece(w, &p, first, last);
+        if (rv == 0) {
+            assert(p.n > 0);
+            UNWIND_WITH(close_piece, &p, rv = visit(&p, first, reader, info));
+            first += p.n;
+            drop(&p);
+        } else if (commit_failure(w, NULL) != 0) {
+            rv = commit_failure(w, info);
+        } else {
+            (void)err_set(info, rv,
+                          "cannot read entry %" PRIu64 " of the log in %s: %s",
+                          first, w->dir, err_text(rv));
+        }
+    }
+    close_piece(&p);
+    return rv;
 }

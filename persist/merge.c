@@ -12,9 +12,12 @@ int merge_chain(const char *dir, const struct snapshot_manifest *chain,
 {
     struct snapshot_merge *merge;
     struct snapshot_record record;
-    int rv =
-        snapshot_merge_open(dir, chain, first, chain->n_files, &merge, info);
+    int rv;
 
+    if (chain->n_files == 0) {
+        return 0;
+    }
+    rv = snapshot_merge_open(dir, chain, first, chain->n_files, &merge, info);
     if (rv != 0) {
         return rv;
     }

@@ -14,6 +14,7 @@
 
 #include "persist/compact.h"
 #include "persist/directory.h"
+#include "persist/error.h"
 #include "persist/loaded.h"
 #include "util/checksum.h"
 #include "raftlog/identity.h"
@@ -55,28 +56,30 @@ static void draw_id(const struct wal_private *w, struct identity *id)
     memcpy(id->instance_id, id->cluster_id, sizeof id->instance_id);
 }
 
-static int check_salvage(const struct wal_private *w, struct err_info *info)
+static int has_file(const struct wal_private *w, const char *name, bool *there,
+                    struct err_info *info)
 {
     char path[FILE_PATH_MAX];
-    bool there = false;
-    int rv;
 
-    (void)file_path(path, w->dir, IDENTITY_SALVAGE_FOLDER);
-    rv = file_exists(path, &there);
-    if (rv != 0) {
-        return err_set(info, rv, "cannot read %s: %s", path, err_text(rv));
-    }
+    (void)file_path(path, w->dir, name);
+    return error_about(info, file_exists(path, there), "read", path);
+}
+
+static int check_salvage(const struct wal_private *w, struct err_info *info)
+{
+    bool there = false;
+    int rv = has_file(w, IDENTITY_SALVAGE_FOLDER, &there, info);
+
     return there ? err_set(info, ERR_CORRUPT,
                            "a salvage was interrupted: run `concordctl salvage "
                            "%s` again",
                            w->dir)
-                 : 0;
+                 : rv;
 }
 
 static int open_identity(struct wal_private *w, struct err_info *info)
 {
     struct identity *id = calloc(1, sizeof *id);
-    char path[WAL_PATH_MAX + 32];
     bool created = false;
     bool there = false;
     int rv;
@@ -84,15 +87,13 @@ static int open_identity(struct wal_private *w, struct err_info *info)
     if (id == NULL) {
         return err_set(info, ERR_NOMEM, "out of memory");
     }
-    (void)snprintf(path, sizeof path, "%s/identity", w->dir);
-    rv = file_exists(path, &there);
+    rv = has_file(w, "identity", &there, info);
     if (rv == 0 && !there) {
         id->node_id = NODE_ID;
         draw_id(w, id);
         memcpy(id->membership, WAL_IDENTITY_TEXT, sizeof WAL_IDENTITY_TEXT);
     }
-    rv = rv == 0 ? identity_open(w->dir, id, id, &created, info)
-                 : err_set(info, rv, "cannot read %s: %s", path, err_text(rv));
+    rv = rv == 0 ? identity_open(w->dir, id, id, &created, info) : rv;
     if (rv == 0 && strcmp(id->membership, WAL_IDENTITY_TEXT) != 0) {
         rv = err_set(info, ERR_CLUSTER,
                      "%s is the data directory of a cluster node: choose "
@@ -135,9 +136,11 @@ static int open_log(struct wal_private *w, bool is_copy, struct err_info *info)
     struct raftlog_options options;
     struct raftlog_report report;
     struct raftlog_io io;
-    int rv =
-        snapshot_manifest_read(w->snapshot_dir, w->cluster_id, chain, info);
+    int rv;
 
+    (void)snprintf(w->snapshot_dir, sizeof w->snapshot_dir, "%s/snapshots",
+                   w->dir);
+    rv = snapshot_manifest_read(w->snapshot_dir, w->cluster_id, chain, info);
     if (rv != 0) {
         return rv;
     }
@@ -170,23 +173,15 @@ static int open_log(struct wal_private *w, bool is_copy, struct err_info *info)
 /* Fail if the manifest is missing although the log has released entries. */
 static int check_manifest(const struct wal_private *w, struct err_info *info)
 {
-    char path[WAL_PATH_MAX + 64];
-    bool there = false;
-    int rv = 0;
+    uint64_t first = raftlog_first_index(w->log);
+    bool there = true;
+    int rv = first > 1 ? has_file(w, "snapshots/MANIFEST", &there, info) : 0;
 
-    (void)snprintf(path, sizeof path, "%s/MANIFEST", w->snapshot_dir);
-    if (raftlog_first_index(w->log) > 1) {
-        rv = file_exists(path, &there);
-        if (rv != 0) {
-            return err_set(info, rv, "cannot read %s: %s", path, err_text(rv));
-        }
-        if (!there) {
-            return err_set(info, ERR_CORRUPT,
-                           "%s is missing but the log begins at entry %" PRIu64,
-                           path, raftlog_first_index(w->log));
-        }
-    }
-    return 0;
+    return rv != 0 || there ? rv
+                            : err_set(info, ERR_CORRUPT,
+                                      "%s/MANIFEST is missing but the log "
+                                      "begins at entry %" PRIu64,
+                                      w->snapshot_dir, first);
 }
 
 /* Compare the log with the chain, which can be newer in a copy. */
@@ -219,11 +214,10 @@ static int open_chain(struct wal_private *w, struct err_info *info)
                                  &w->compaction.chain, info);
     }
     rv = rv == 0 ? check_ends(w, info) : rv;
-    if (rv != 0) {
-        return rv;
-    }
     /* Only now, so that a refused open deletes nothing. */
-    rv = snapshot_chain_clean(w->snapshot_dir, &w->compaction.chain, info);
+    rv = rv == 0
+             ? snapshot_chain_clean(w->snapshot_dir, &w->compaction.chain, info)
+             : rv;
     if (rv != 0) {
         return rv;
     }
@@ -250,23 +244,14 @@ void wal_cond_init(pthread_cond_t *cond)
     pthread_condattr_destroy(&monotonic);
 }
 
-/* Takes ownership of dir. */
-static struct wal_private *handle_new(const wal_t *shown, char *dir, bool sync,
+static struct wal_private *handle_new(const wal_t *shown, bool sync,
                                       const struct wal_environment *environment)
 {
     struct wal_private *w = calloc(1, sizeof *w);
-    size_t size = strlen(dir) + sizeof "/snapshots";
-    char *snapshot_dir = malloc(size);
 
-    if (w == NULL || snapshot_dir == NULL) {
-        free(snapshot_dir);
-        free(dir);
-        free(w);
+    if (w == NULL) {
         return NULL;
     }
-    (void)snprintf(snapshot_dir, size, "%s/snapshots", dir);
-    w->snapshot_dir = snapshot_dir;
-    w->dir = dir;
     w->incremental_running = shown->incremental_running != 0;
     w->environment = *environment;
     wal_option_defaults(w);
@@ -292,8 +277,6 @@ static void handle_free(struct wal_private *w)
     pthread_mutex_destroy(&w->identity_lock);
     file_close(w->dir_lock);
     file_close(w->dir_pin);
-    free(w->snapshot_dir);
-    free(w->dir);
     free(w);
 }
 
@@ -301,27 +284,15 @@ int wal_private_open(const wal_t *shown, const char *dir, bool sync,
                      const struct wal_environment *environment,
                      struct wal_private **out, struct err_info *info)
 {
-    struct wal_private *w;
-    char *path;
-    struct file *pin;
-    int rv = directory_make(dir, &path, info);
+    struct wal_private *w = handle_new(shown, sync, environment);
+    int rv;
 
-    if (rv != 0) {
-        return rv;
-    }
-    rv = directory_pin(&path, &pin, info);
-    if (rv != 0) {
-        file_close(pin);
-        free(path);
-        return rv;
-    }
-    w = handle_new(shown, path, sync, environment);
     if (w == NULL) {
-        file_close(pin);
         return err_set(info, ERR_NOMEM, "out of memory");
     }
-    w->dir_pin = pin;
-    rv = identity_lock(w->dir, &w->dir_lock, info);
+    rv = directory_make(dir, w->dir, info);
+    rv = rv == 0 ? directory_pin(w->dir, &w->dir_pin, info) : rv;
+    rv = rv == 0 ? identity_lock(w->dir, &w->dir_lock, info) : rv;
     if (rv == ERR_LOCKED) {
         (void)err_set(info, rv,
                       "%s is open in another process or handle: close that "
@@ -346,15 +317,13 @@ int wal_private_open_copy(const struct wal_private *source, const char *dir,
                           struct wal_private **out, struct err_info *info)
 {
     static const wal_t shown;
-    char *path = strdup(dir);
-    struct wal_private *w =
-        path == NULL ? NULL
-                     : handle_new(&shown, path, false, &source->environment);
+    struct wal_private *w = handle_new(&shown, false, &source->environment);
     int rv;
 
     if (w == NULL) {
         return err_set(info, ERR_NOMEM, "out of memory");
     }
+    (void)snprintf(w->dir, sizeof w->dir, "%s", dir);
     memcpy(w->cluster_id, source->cluster_id, sizeof w->cluster_id);
     w->options[WAL_OPTION_SYNC_POLICY] = WAL_SYNC_INTERVAL;
     w->options[WAL_OPTION_FILE_SIZE] =
@@ -415,16 +384,14 @@ static void *close_main(void *w)
 
 static void join_within(pthread_t thread, unsigned timeout_ms)
 {
-    enum { SLICE_MS = 100, NS_PER_S = 1000000000 };
+    enum { SLICE_MS = 100 };
 
     /* In slices, so that a jump of the clock or a pause of the process does not
      * use up the time. */
     for (unsigned ms = 0; ms < timeout_ms; ms += SLICE_MS) {
-        struct timespec t;
-        clock_gettime(CLOCK_REALTIME, &t);
-        t.tv_nsec += SLICE_MS * 1000000;
-        t.tv_sec += t.tv_nsec / NS_PER_S;
-        t.tv_nsec %= NS_PER_S;
+        uint64_t at = service_clock_ns(CLOCK_REALTIME) + SLICE_MS * NS_PER_MS;
+        struct timespec t = {(time_t)(at / NS_PER_S), (long)(at % NS_PER_S)};
+
         if (pthread_timedjoin_np(thread, NULL, &t) == 0) {
             return;
         }

@@ -14,8 +14,6 @@
 #include "util/number.h"
 
 enum {
-    NS_PER_MS = 1000000,
-    NS_PER_S = 1000000000,
     CPU_PERCENT = 25,         /* of one core */
     CHECK_BYTES = 256 * 1024, /* about 1 ms of work */
     NAP_NS_MIN = 20 * NS_PER_MS,
@@ -43,7 +41,7 @@ static double log_length(const struct wal_private *w)
     uint64_t for_disk = number_max(
         raftlog_usage(w->log).limit_bytes / DISK_PART, DISK_LIMIT_MIN);
     double of_data =
-        option == 0 ? 0 : (double)wal_log_bytes_locked(w) / (double)for_data;
+        option == 0 ? 0 : (double)wal_log_bytes(w) / (double)for_data;
     double of_disk = (double)raftlog_frame_bytes(w->log, e->covered_seq + 1) /
                      (double)for_disk;
 
@@ -55,8 +53,7 @@ bool pace_is_behind(const struct wal_private *w)
 {
     uint64_t option = wal_option_get(w, WAL_OPTION_COMPACT_LOG_BYTES);
 
-    return log_length(w) > 0.5 ||
-           (option > 0 && wal_log_bytes_locked(w) > option);
+    return log_length(w) > 0.5 || (option > 0 && wal_log_bytes(w) > option);
 }
 
 static bool has_own_rate(const struct wal_private *w)
@@ -122,21 +119,13 @@ void pace_append(struct wal_private *w, size_t bytes)
 
 /* ---- the compaction -------------------------------------------------------*/
 
-static uint64_t cpu_ns(void)
-{
-    struct timespec t;
-
-    clock_gettime(CLOCK_THREAD_CPUTIME_ID, &t);
-    return (uint64_t)t.tv_sec * NS_PER_S + (uint64_t)t.tv_nsec;
-}
-
 void throttle_start(struct throttle *p, struct wal_private *w, bool limited)
 {
     memset(p, 0, sizeof *p);
     p->w = w;
     p->limited = limited;
     p->start_ns = wal_now_ns(w);
-    p->cpu_start_ns = cpu_ns();
+    p->cpu_start_ns = service_clock_ns(CLOCK_THREAD_CPUTIME_ID);
 }
 
 /* Return the time at which everything spent so far is within both shares. A
@@ -163,7 +152,7 @@ static void give_way_if_behind(struct throttle *p)
         return;
     }
     if (has_own_rate(p->w)) {
-        p->cpu_start_ns = cpu_ns();
+        p->cpu_start_ns = service_clock_ns(CLOCK_THREAD_CPUTIME_ID);
     } else {
         throttle_start(p, p->w, true);
     }
@@ -182,7 +171,7 @@ int throttle_spend(void *throttle, uint64_t bytes)
         return 0;
     }
     p->unchecked = 0;
-    cpu = cpu_ns();
+    cpu = service_clock_ns(CLOCK_THREAD_CPUTIME_ID);
     pthread_mutex_lock(&w->lock);
     for (uint64_t ahead = NAP_NS_MIN;; ahead = 0) {
         uint64_t now, until;

@@ -9,6 +9,8 @@
 #include <string.h>
 
 #include "persist/compact.h"
+#include "persist/error.h"
+#include "persist/loaded.h"
 #include "persist/merge.h"
 #include "persist/unwind.h"
 #include "persist/visit.h"
@@ -22,7 +24,7 @@ struct text {
 
 struct replay {
     struct wal_private *w;
-    recover_bytes_cb cb;
+    int (*cb)(void *ctx, const wal_op_t *op);
     void *ctx;
     struct text key;
     struct text value;
@@ -62,30 +64,26 @@ static int on_record(void *ctx, const struct snapshot_record *record)
     return give(ctx, WAL_OP_SET, record->key, record->value);
 }
 
-static int replay_chain(struct replay *r, struct err_info *info)
-{
-    const struct snapshot_manifest *chain = &r->w->compaction.chain;
-
-    return chain->n_files == 0
-               ? 0
-               : merge_chain(r->w->snapshot_dir, chain, 0, on_record, r, info);
-}
-
 static int on_entry(void *ctx, uint64_t seq, const struct entry *e)
 {
+    uint8_t op = e->kind == ENTRY_SET   ? WAL_OP_SET
+                 : e->kind == ENTRY_MOD ? WAL_OP_MOD
+                                        : WAL_OP_DEL;
+
     (void)seq;
-    switch (e->kind) {
-    case ENTRY_SET:
-        return give(ctx, WAL_OP_SET, e->key, e->value);
-    case ENTRY_MOD:
-        return give(ctx, WAL_OP_MOD, e->key, e->value);
-    case ENTRY_DEL:
-        return give(ctx, WAL_OP_DEL, e->key, e->value);
-    case ENTRY_BATCH: /* log_read gives its operations */
-    case ENTRY_NOOP:
-        break;
-    }
-    return 0;
+    return e->kind == ENTRY_NOOP ? 0 : give(ctx, op, e->key, e->value);
+}
+
+/* The log is durable through `last`. */
+static int replay(struct replay *r, uint64_t last, struct err_info *info)
+{
+    struct wal_private *w = r->w;
+    struct log_reader reader = {.visit = on_entry, .ctx = r};
+    int rv = merge_chain(w->snapshot_dir, &w->compaction.chain, 0, on_record, r,
+                         info);
+
+    return rv == 0 ? log_read(w, compact_chain_to(w) + 1, last, &reader, info)
+                   : rv;
 }
 
 static void end_replay(void *replay)
@@ -97,42 +95,68 @@ static void end_replay(void *replay)
     free(r->value.data);
 }
 
-int recover_replay_bytes(struct wal_private *w, recover_bytes_cb cb, void *ctx,
-                         struct err_info *info)
+/* Refuse a store that has the keys of a snapshot. The callbacks of one store
+ * can get different engines. So the first replay is also refused after any load
+ * of the snapshot of persist_init. */
+static int check_store(struct wal_private *w, const void *engine)
 {
-    struct replay r;
-    uint64_t last;
-    int rv = commit_force(w, info);
+    struct streams *s = &w->streams;
 
-    if (rv != 0) {
-        return rv;
+    if (loaded_since(engine, s->period) ||
+        (__atomic_load_n(&s->is_loaded, __ATOMIC_RELAXED) &&
+         !__atomic_load_n(&s->is_replayed, __ATOMIC_RELAXED))) {
+        return error_say(
+            ERR_INVALID,
+            "cannot replay the log over a snapshot: delete the "
+            "calls of snapshot_load and snapshot_apply_incremental "
+            "before it; the log alone has the complete state");
     }
-    memset(&r, 0, sizeof r);
-    r.cb = cb;
+    __atomic_store_n(&s->is_replayed, true, __ATOMIC_RELAXED);
+    return 0;
+}
+
+static int recover(wal_t *wal, const void *engine, struct replay r)
+{
+    struct wal_private *w = wal_inside(wal);
+    struct err_info info = {0, ""};
+    int rv;
+
+    if (w == NULL) {
+        return -1;
+    }
+    if (r.cb == NULL) {
+        return error_say(ERR_INVALID, "the callback is NULL");
+    }
+    if (check_store(w, engine) != 0) {
+        return -1;
+    }
+    rv = commit_force(w, &info);
+    if (rv != 0) {
+        return wal_return(w->dir, rv, &info);
+    }
     r.w = w;
-    r.ctx = ctx;
     visit_host_enter(w);
     visit_allow(w);
-    last = commit_durable_seq(w);
-    UNWIND_WITH(end_replay, &r, rv = replay_chain(&r, info));
-    if (rv == 0) {
-        UNWIND_WITH(end_replay, &r,
-                    rv = log_read(w, compact_chain_to(w) + 1, last, on_entry,
-                                  &r, info));
-    }
+    UNWIND_WITH(end_replay, &r, rv = replay(&r, commit_durable_seq(w), &info));
     end_replay(&r);
     if (rv == ERR_STOPPED && commit_failure(w, NULL) == 0) {
-        (void)err_set(info, rv, "the callback stopped the replay");
+        (void)err_set(&info, rv, "the callback stopped the replay");
     } else if (rv == ERR_NOMEM) {
-        (void)err_set(info, rv, "out of memory");
+        (void)err_set(&info, rv, "out of memory");
     }
-    return rv;
+    return wal_return(w->dir, rv, &info);
+}
+
+int wal_recover_bytes(wal_t *wal, void *engine,
+                      int (*apply)(void *engine, const wal_op_t *op))
+{
+    return recover(wal, engine, (struct replay){.cb = apply, .ctx = engine});
 }
 
 /* ---- as strings -----------------------------------------------------------*/
 
 struct strings {
-    recover_cb cb;
+    int (*cb)(void *ctx, uint8_t op, const char *key, const char *value);
     void *ctx;
     const char *cut; /* the part of an operation that has a zero byte */
 };
@@ -149,16 +173,19 @@ static int on_strings(void *strings, const wal_op_t *op)
     return s->cut != NULL ? -1 : s->cb(s->ctx, op->op, op->key, op->value);
 }
 
-int recover_replay(struct wal_private *w, recover_cb cb, void *ctx,
-                   struct err_info *info)
+int wal_recover(wal_t *wal, void *engine,
+                int (*apply)(void *engine, uint8_t op, const char *key,
+                             const char *value))
 {
-    struct strings s = {cb, ctx, NULL};
-    int rv = recover_replay_bytes(w, on_strings, &s, info);
+    struct strings s = {apply, engine, NULL};
+    int rv = recover(
+        wal, engine,
+        (struct replay){.cb = apply == NULL ? NULL : on_strings, .ctx = &s});
 
     return s.cut == NULL
                ? rv
-               : err_set(info, ERR_INVALID,
-                         "a %s in %s has a zero byte, which would end its "
-                         "string: call wal_recover_bytes instead",
-                         s.cut, w->dir);
+               : error_say(ERR_INVALID,
+                           "a %s in %s has a zero byte, which would end its "
+                           "string: call wal_recover_bytes instead",
+                           s.cut, wal->wal_private->dir);
 }

@@ -118,6 +118,14 @@ static int grow(struct run *r)
     return 0;
 }
 
+void run_announce(const struct run *r, struct bytes key)
+{
+    if (r->n_slots > 0) {
+        __builtin_prefetch(&r->slots[checksum(key.data, key.size, r->seed) &
+                                     (r->n_slots - 1)]);
+    }
+}
+
 int run_add(struct run *r, const struct entry *e)
 {
     size_t bytes = ITEM_OVERHEAD + e->key.size + e->value.size;

@@ -28,6 +28,8 @@ void run_close(struct run *r);
 /* Copy one operation into the run, in place of an earlier one of its key. A
  * no-op entry is ignored. Errors: ERR_NOMEM. */
 int run_add(struct run *r, const struct entry *e);
+/* Prefetch the place of a key that is about to be added. */
+void run_announce(const struct run *r, struct bytes key);
 /* Return the maximum size of this run's file. */
 uint64_t run_file_bytes_max(const struct run *r);
 /* Sort the run and pass its records to `add`, whose non-zero return stops and

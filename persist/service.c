@@ -10,27 +10,24 @@
 #include <signal.h>
 #include <string.h>
 
-enum {
-    NS_PER_MS = 1000000,
-    NS_PER_S = 1000000000,
-    TICK_MS = 100,
-    IDLE_TICK_MS = 1000
-};
+enum { TICK_MS = 100, IDLE_TICK_MS = 1000 };
 
-static uint64_t monotonic_ns(void)
+uint64_t service_clock_ns(clockid_t clock)
 {
     struct timespec t;
 
-    clock_gettime(CLOCK_MONOTONIC, &t);
+    clock_gettime(clock, &t);
     return (uint64_t)t.tv_sec * NS_PER_S + (uint64_t)t.tv_nsec;
+}
+
+static uint64_t monotonic_ns(void)
+{
+    return service_clock_ns(CLOCK_MONOTONIC);
 }
 
 static uint64_t wall_ms(void)
 {
-    struct timespec t;
-
-    clock_gettime(CLOCK_REALTIME, &t);
-    return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / NS_PER_MS;
+    return service_clock_ns(CLOCK_REALTIME) / NS_PER_MS;
 }
 
 const struct wal_environment wal_environment_default = {true, monotonic_ns,
@@ -124,13 +121,9 @@ static bool take_job(struct service *s, struct wal_job *job)
 
 static void check_descriptors(struct wal_private *w)
 {
-    struct raftlog_stats stats;
-
-    if (w->log != NULL) {
-        raftlog_get_stats(w->log, &stats);
-        if (stats.no_files && stats.pending_bytes > 0) {
-            commit_use_spares(&w->commit);
-        }
+    if (w->log != NULL && wal_log_stats(w).no_files &&
+        wal_log_stats(w).pending_bytes > 0) {
+        commit_use_spares(&w->commit);
     }
 }
 

@@ -25,7 +25,7 @@ static const uint8_t stream_id[SNAPSHOT_CLUSTER_ID_SIZE + 1] =
     STREAM_CLUSTER_ID;
 
 struct snapshot_private {
-    char *dir;
+    char dir[DIRECTORY_PATH_MAX];
     pthread_mutex_t lock; /* held during a call; guards the fields below */
     struct file *dir_lock;
     struct file *dir_pin;
@@ -41,12 +41,12 @@ struct snapshot_private {
 
 /* ---- the chain during a call ----------------------------------------------*/
 
-static int path_of(const struct snapshot_private *s, const char *name,
-                   char out[PATH_MAX], struct err_info *info)
+/* The length of the directory was checked by directory_make. */
+static const char *path_of(const struct snapshot_private *s, const char *folder,
+                           const char *name, char out[PATH_MAX])
 {
-    return file_path(out, s->dir, name) == 0
-               ? 0
-               : err_set(info, ERR_INVALID, "the directory's path is too long");
+    (void)snprintf(out, PATH_MAX, "%s/%s%s", s->dir, folder, name);
+    return out;
 }
 
 static void leave(void *handle)
@@ -87,13 +87,10 @@ static int enter(struct snapshot_private *s, bool needs_chain,
 
     pthread_mutex_lock(&s->lock);
     rv = directory_check_unowned(s->dir, info);
-    rv = rv == 0 ? path_of(s, "LOCK", path, info) : rv;
-    if (rv == 0) {
-        rv = file_lock(path, &s->dir_lock);
-        if (rv != 0) {
-            (void)err_set(info, rv, "cannot lock %s: %s", path, err_text(rv));
-        }
-    }
+    (void)path_of(s, "", "LOCK", path);
+    rv = rv == 0
+             ? error_about(info, file_lock(path, &s->dir_lock), "lock", path)
+             : rv;
     rv = rv == 0 ? open_chain(s, needs_chain, info) : rv;
     if (rv != 0) {
         leave(s);
@@ -118,9 +115,9 @@ static int read_stream_header(const struct snapshot_private *s, unsigned i,
     const struct snapshot_meta *meta;
     struct snapshot_reader *reader;
     char path[PATH_MAX];
-    int rv = path_of(s, s->chain.files[i].name, path, info);
+    int rv = snapshot_reader_open(path_of(s, "", s->chain.files[i].name, path),
+                                  &reader, info);
 
-    rv = rv == 0 ? snapshot_reader_open(path, &reader, info) : rv;
     if (rv != 0) {
         return rv;
     }
@@ -185,27 +182,24 @@ static int check_increments(const struct snapshot_private *s, unsigned first,
 static int verify_file(const struct snapshot_private *s, const char *folder,
                        const struct snapshot_file *file, struct err_info *info)
 {
-    char name[SNAPSHOT_NAME_MAX + 16];
     char path[PATH_MAX];
-    int rv;
 
-    (void)snprintf(name, sizeof name, "%s%s", folder, file->name);
-    rv = path_of(s, name, path, info);
-    return rv == 0 ? snapshot_file_verify(path, file, stream_id, info) : rv;
+    return snapshot_file_verify(path_of(s, folder, file->name, path), file,
+                                stream_id, info);
 }
 
-/* What is open during a callback. */
-struct open_stream {
-    struct snapshot_writer *writer; /* with patches, or a reader */
-    struct stream_patches *patches;
-    struct snapshot_reader *reader;
-    struct stream *stream;
-    FILE *file;
+/* The callback of a call, with its arguments. */
+struct call {
+    int (*whole)(void *engine, FILE *stream);
+    int (*range)(void *engine, FILE *stream, uint64_t from, uint64_t to);
+    void *engine;
+    uint64_t from;
+    uint64_t to;
 };
 
-static void abandon(void *open_stream)
+static void abandon(void *ends)
 {
-    struct open_stream *o = open_stream;
+    struct stream_ends *o = ends;
     struct err_info ignored;
 
     (void)stream_finish(o->stream, o->file, &ignored);
@@ -216,39 +210,30 @@ static void abandon(void *open_stream)
     }
 }
 
-/* ---- writing --------------------------------------------------------------*/
-
-/* The callback that writes a base or an increment, with its arguments. */
-struct save_call {
-    int (*save)(void *engine, FILE *stream);
-    int (*save_range)(void *engine, FILE *stream, uint64_t from, uint64_t to);
-    void *engine;
-    uint64_t from;
-    uint64_t to;
-};
-
-static int fill(struct snapshot_writer *writer, struct stream_patches *patches,
-                const struct save_call *call, struct err_info *info)
+/* Run the callback on a stream. path names the file of a reader. */
+static int run_callback(struct stream_ends o, const struct call *call,
+                        const char *path, struct err_info *info)
 {
-    struct open_stream o = {.writer = writer, .patches = patches};
-    int given;
-    int rv = stream_to(writer, patches, &o.stream, &o.file);
+    int result, rv = stream_open(&o, info);
 
     if (rv != 0) {
-        return err_set(info, rv, "out of memory");
+        return rv;
     }
-    UNWIND_WITH(abandon, &o,
-                given = call->save != NULL
-                            ? call->save(call->engine, o.file)
-                            : call->save_range(call->engine, o.file, call->from,
-                                               call->to));
+    UNWIND_WITH(
+        abandon, &o,
+        result = call->whole != NULL
+                     ? call->whole(call->engine, o.file)
+                     : call->range(call->engine, o.file, call->from, call->to));
     rv = stream_finish(o.stream, o.file, info);
-    if (rv == 0 && given != 0) {
-        rv = err_set(info, ERR_STOPPED,
-                     "the callback stopped the snapshot; nothing has changed");
-    }
-    return rv;
+    return rv != 0 || result == 0
+               ? rv
+               : err_set(info, ERR_STOPPED, "the callback stopped %s%s",
+                         path == NULL ? "the snapshot; nothing has changed"
+                                      : "reading ",
+                         path == NULL ? "" : path);
 }
+
+/* ---- writing --------------------------------------------------------------*/
 
 /* Replace a file that is not adopted yet by a copy with the patches. */
 static int patch_file(const struct snapshot_private *s,
@@ -258,16 +243,11 @@ static int patch_file(const struct snapshot_private *s,
 {
     struct snapshot_reader *reader = NULL;
     struct snapshot_writer *writer = NULL;
-    char name[SNAPSHOT_NAME_MAX + 16];
     char path[PATH_MAX];
-    int rv;
+    int rv = snapshot_reader_open(path_of(s, "incoming/", file->name, path),
+                                  &reader, info);
 
-    (void)snprintf(name, sizeof name, "incoming/%s", file->name);
-    rv = path_of(s, name, path, info);
-    if (rv == 0) {
-        rv = snapshot_reader_open(path, &reader, info);
-        (void)file_unlink(path); /* else the next call deletes it */
-    }
+    (void)file_unlink(path); /* else the next call deletes it */
     rv = rv == 0 ? snapshot_writer_new(s->dir, meta, &writer, info) : rv;
     rv = rv == 0 ? stream_copy(reader, patches, writer, info) : rv;
     snapshot_reader_close(reader);
@@ -282,28 +262,27 @@ static int patch_file(const struct snapshot_private *s,
  * is NULL, the file is empty. */
 static int write_file(const struct snapshot_private *s, uint64_t from,
                       uint64_t to, const struct stream_header *header,
-                      const struct save_call *call, struct snapshot_file *file,
+                      const struct call *call, struct snapshot_file *file,
                       struct err_info *info)
 {
     uint8_t encoded[STREAM_HEADER_SIZE];
     struct stream_patches patches = {s->dir, NULL};
     struct snapshot_writer *writer;
-    struct snapshot_meta meta;
+    struct snapshot_meta meta = {.from = from, .to = to, .to_term = 1};
     int rv;
 
     stream_header_encode(header, encoded);
-    memset(&meta, 0, sizeof meta);
     memcpy(meta.cluster_id, stream_id, sizeof meta.cluster_id);
-    meta.from = from;
-    meta.to = to;
-    meta.to_term = 1;
     meta.configuration = encoded;
     meta.configuration_size = sizeof encoded;
     rv = snapshot_writer_new(s->dir, &meta, &writer, info);
     if (rv != 0) {
         return rv;
     }
-    rv = call == NULL ? 0 : fill(writer, &patches, call, info);
+    rv = call == NULL ? 0
+                      : run_callback((struct stream_ends){.writer = writer,
+                                                          .patches = &patches},
+                                     call, NULL, info);
     if (rv != 0) {
         snapshot_writer_abort(writer);
     }
@@ -345,10 +324,10 @@ static int adopt(struct snapshot_private *s, const struct snapshot_file *first,
     return rv;
 }
 
-static int create_base(struct snapshot_private *s, uint64_t seq,
-                       const struct save_call *call, struct err_info *info)
+static int create_base(struct snapshot_private *s, const struct call *call,
+                       struct err_info *info)
 {
-    struct stream_header header = {STREAM_HEADER_BASE, 0, seq, {0}};
+    struct stream_header header = {STREAM_HEADER_BASE, 0, call->to, {0}};
     struct snapshot_file file;
     int rv = write_file(s, 0, chain_to(s) + 1, &header, call, &file, info);
 
@@ -389,8 +368,8 @@ static int check_start(const struct snapshot_private *s, uint64_t from,
     return rv;
 }
 
-static int create_increment(struct snapshot_private *s,
-                            const struct save_call *call, struct err_info *info)
+static int create_increment(struct snapshot_private *s, const struct call *call,
+                            struct err_info *info)
 {
     struct stream_header header = {
         STREAM_HEADER_INCREMENT, call->from, call->to, {0}};
@@ -434,36 +413,22 @@ static int verify(const struct snapshot_private *s, unsigned first,
 }
 
 /* Pass one file to the callback, and record that the store has it. */
-static int give(struct snapshot_private *s, unsigned i, void *engine,
-                int (*take)(void *engine, FILE *stream), struct err_info *info)
+static int give(struct snapshot_private *s, unsigned i, const struct call *call,
+                struct err_info *info)
 {
-    struct snapshot_reader *reader;
-    struct open_stream o = {0};
+    struct snapshot_reader *reader = NULL;
     char path[PATH_MAX];
-    int taken;
-    int rv = path_of(s, s->chain.files[i].name, path, info);
+    int rv = snapshot_reader_open(path_of(s, "", s->chain.files[i].name, path),
+                                  &reader, info);
 
-    rv = rv == 0 ? snapshot_reader_open(path, &reader, info) : rv;
-    if (rv != 0) {
-        return rv;
-    }
-    o.reader = reader;
-    rv = stream_from(reader, &o.stream, &o.file);
-    if (rv != 0) {
-        (void)err_set(info, rv, "out of memory");
-    } else {
-        UNWIND_WITH(abandon, &o, taken = take(engine, o.file));
-        rv = stream_finish(o.stream, o.file, info);
-        if (rv == 0 && taken != 0) {
-            rv = err_set(info, ERR_STOPPED, "the callback stopped reading %s",
-                         path);
-        }
-    }
+    rv = rv == 0 ? run_callback((struct stream_ends){.reader = reader}, call,
+                                path, info)
+                 : rv;
     snapshot_reader_close(reader);
     if (rv == 0) {
         memcpy(s->applied_base, s->chain.files[0].id, sizeof s->applied_base);
         s->applied_to = s->chain.files[i].to;
-        loaded_add(engine);
+        loaded_add(call->engine);
         if (s->log != NULL) {
             __atomic_store_n(&s->log->streams.is_loaded, true,
                              __ATOMIC_RELAXED);
@@ -494,8 +459,7 @@ static int check_base(const struct snapshot_private *s, const void *engine,
                          s->dir);
 }
 
-static int apply_all(struct snapshot_private *s, void *engine,
-                     int (*apply)(void *engine, FILE *stream),
+static int apply_all(struct snapshot_private *s, const struct call *call,
                      struct err_info *info)
 {
     unsigned first = 1;
@@ -508,17 +472,16 @@ static int apply_all(struct snapshot_private *s, void *engine,
            s->chain.files[first].to <= s->applied_to) {
         first++;
     }
-    rv = check_base(s, engine, info);
+    rv = check_base(s, call->engine, info);
     rv = rv == 0 ? verify(s, first, info) : rv;
     rv = rv == 0 ? check_increments(s, first, info) : rv;
     for (unsigned i = first; rv == 0 && i < s->chain.n_files; i++) {
-        rv = give(s, i, engine, apply, info);
+        rv = give(s, i, call, info);
     }
     return rv;
 }
 
-static int load_base(struct snapshot_private *s, void *engine,
-                     int (*load)(void *engine, FILE *stream),
+static int load_base(struct snapshot_private *s, const struct call *call,
                      struct err_info *info)
 {
     struct stream_header header;
@@ -532,25 +495,42 @@ static int load_base(struct snapshot_private *s, void *engine,
         return err_set(info, ERR_NOTFOUND, "%s has no base", s->dir);
     }
     rv = rv == 0 ? verify(s, 0, info) : rv;
-    return rv == 0 ? give(s, 0, engine, load, info) : rv;
+    return rv == 0 ? give(s, 0, call, info) : rv;
 }
 
 /* ---- the API --------------------------------------------------------------*/
 
-static int refuse(const snapshot_t *snap, bool has_callback)
+/* Run a call of the API with the directory locked. Only a new base needs no
+ * chain. Only reading names the salvage, which needs the directory of a log. */
+static int run(snapshot_t *snap,
+               int (*work)(struct snapshot_private *s, const struct call *call,
+                           struct err_info *info),
+               struct call call)
 {
-    if (snap == NULL || snap->snapshot_private == NULL) {
+    struct snapshot_private *s = snap == NULL ? NULL : snap->snapshot_private;
+    struct err_info info = {0, ""};
+    int rv;
+
+    if (s == NULL) {
         return error_say(ERR_INVALID, "the snapshot handle is not open");
     }
-    return has_callback ? 0 : error_say(ERR_INVALID, "the callback is NULL");
-}
-
-/* Report the result of reading; only the directory of a log can be salvaged. */
-static int read_result(const struct snapshot_private *s, int rv,
-                       struct err_info *info)
-{
-    return s->log == NULL ? error_return(rv, info)
-                          : wal_return(s->log->dir, rv, info);
+    if (call.whole == NULL && call.range == NULL) {
+        return error_say(ERR_INVALID, "the callback is NULL");
+    }
+    if (call.range != NULL && call.from >= call.to) {
+        return error_say(ERR_INVALID,
+                         "the increment's range is empty: from %" PRIu64
+                         " to %" PRIu64,
+                         call.from, call.to);
+    }
+    rv = enter(s, work != create_base, &info);
+    if (rv == 0) {
+        UNWIND_WITH(leave, s, rv = work(s, &call, &info));
+        leave(s);
+    }
+    return s->log != NULL && (work == load_base || work == apply_all)
+               ? wal_return(s->log->dir, rv, &info)
+               : error_return(rv, &info);
 }
 
 void snapshots_attach(snapshot_t *snap, struct wal_private *w)
@@ -574,26 +554,20 @@ int snapshot_init(snapshot_t *snap, const char *dir)
 {
     struct err_info info = {0, ""};
     struct snapshot_private *s;
-    char *path;
     int rv;
 
     if (snap == NULL || dir == NULL) {
         return error_say(ERR_INVALID, "the handle or the directory is NULL");
     }
     memset(snap, 0, sizeof *snap);
-    rv = directory_make(dir, &path, &info);
-    if (rv != 0) {
-        return error_return(rv, &info);
-    }
     s = calloc(1, sizeof *s);
     if (s == NULL) {
-        free(path);
         return error_return(ERR_NOMEM, NULL);
     }
-    s->dir = path;
     pthread_mutex_init(&s->lock, NULL);
     snap->snapshot_private = s;
-    rv = directory_pin(&s->dir, &s->dir_pin, &info);
+    rv = directory_make(dir, s->dir, &info);
+    rv = rv == 0 ? directory_pin(s->dir, &s->dir_pin, &info) : rv;
     rv = rv == 0 ? enter(s, false, &info) : rv;
     if (rv == 0) {
         leave(s);
@@ -617,7 +591,6 @@ void snapshot_destroy(snapshot_t *snap)
     }
     pthread_mutex_destroy(&s->lock);
     file_close(s->dir_pin);
-    free(s->dir);
     free(s);
     memset(snap, 0, sizeof *snap);
 }
@@ -625,21 +598,7 @@ void snapshot_destroy(snapshot_t *snap)
 int snapshot_create_at(snapshot_t *snap, void *engine, uint64_t seq,
                        int (*save)(void *engine, FILE *stream))
 {
-    struct save_call call = {save, NULL, engine, 0, 0};
-    struct err_info info = {0, ""};
-    int rv = refuse(snap, save != NULL);
-
-    if (rv != 0) {
-        return rv;
-    }
-    rv = enter(snap->snapshot_private, false, &info);
-    if (rv == 0) {
-        UNWIND_WITH(leave, snap->snapshot_private,
-                    rv =
-                        create_base(snap->snapshot_private, seq, &call, &info));
-        leave(snap->snapshot_private);
-    }
-    return error_return(rv, &info);
+    return run(snap, create_base, (struct call){save, NULL, engine, 0, seq});
 }
 
 int snapshot_create(snapshot_t *snap, void *engine,
@@ -653,63 +612,18 @@ int snapshot_create_incremental(snapshot_t *snap, void *engine, uint64_t from,
                                 int (*save)(void *engine, FILE *stream,
                                             uint64_t from, uint64_t to))
 {
-    struct save_call call = {NULL, save, engine, from, to};
-    struct err_info info = {0, ""};
-    int rv = refuse(snap, save != NULL);
-
-    if (rv != 0) {
-        return rv;
-    }
-    if (from >= to) {
-        return error_say(ERR_INVALID,
-                         "the increment's range is empty: from %" PRIu64
-                         " to %" PRIu64,
-                         from, to);
-    }
-    rv = enter(snap->snapshot_private, true, &info);
-    if (rv == 0) {
-        UNWIND_WITH(leave, snap->snapshot_private,
-                    rv =
-                        create_increment(snap->snapshot_private, &call, &info));
-        leave(snap->snapshot_private);
-    }
-    return error_return(rv, &info);
+    return run(snap, create_increment,
+               (struct call){NULL, save, engine, from, to});
 }
 
 int snapshot_load(snapshot_t *snap, void *engine,
                   int (*load)(void *engine, FILE *stream))
 {
-    struct err_info info = {0, ""};
-    int rv = refuse(snap, load != NULL);
-
-    if (rv != 0) {
-        return rv;
-    }
-    rv = enter(snap->snapshot_private, true, &info);
-    if (rv == 0) {
-        UNWIND_WITH(leave, snap->snapshot_private,
-                    rv =
-                        load_base(snap->snapshot_private, engine, load, &info));
-        leave(snap->snapshot_private);
-    }
-    return read_result(snap->snapshot_private, rv, &info);
+    return run(snap, load_base, (struct call){load, NULL, engine, 0, 0});
 }
 
 int snapshot_apply_incremental(snapshot_t *snap, void *engine,
                                int (*apply)(void *engine, FILE *stream))
 {
-    struct err_info info = {0, ""};
-    int rv = refuse(snap, apply != NULL);
-
-    if (rv != 0) {
-        return rv;
-    }
-    rv = enter(snap->snapshot_private, true, &info);
-    if (rv == 0) {
-        UNWIND_WITH(
-            leave, snap->snapshot_private,
-            rv = apply_all(snap->snapshot_private, engine, apply, &info));
-        leave(snap->snapshot_private);
-    }
-    return read_result(snap->snapshot_private, rv, &info);
+    return run(snap, apply_all, (struct call){apply, NULL, engine, 0, 0});
 }

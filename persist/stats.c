@@ -5,8 +5,6 @@
 
 #include "persist/error.h"
 
-enum { NS_PER_MS = 1000000, NS_PER_S = 1000000000 };
-
 static void describe(const struct histogram *h, double unit,
                      persist_latency_t *out)
 {
@@ -81,9 +79,8 @@ static void get_counters(const struct counters *c, uint64_t now_ns,
 static void get_log(const struct wal_private *w, persist_stats_t *out)
 {
     const struct raftlog_latency *latency = raftlog_latency(w->log);
-    struct raftlog_stats log;
+    struct raftlog_stats log = wal_log_stats(w);
 
-    raftlog_get_stats(w->log, &log);
     describe(log.sync.policy == RAFTLOG_SYNC_ALWAYS ? &latency->write_us
                                                     : &latency->sync_us,
              1, &out->sync);
@@ -104,19 +101,9 @@ static void get_log(const struct wal_private *w, persist_stats_t *out)
         raftlog_frame_bytes(w->log, w->estimate.covered_seq + 1);
 }
 
-uint64_t wal_log_bytes_locked(const struct wal_private *w)
+uint64_t wal_log_bytes(const struct wal_private *w)
 {
     return raftlog_plain_bytes(w->log, w->estimate.covered_seq + 1);
-}
-
-uint64_t wal_log_bytes(struct wal_private *w)
-{
-    uint64_t bytes;
-
-    pthread_mutex_lock(&w->lock);
-    bytes = wal_log_bytes_locked(w);
-    pthread_mutex_unlock(&w->lock);
-    return bytes;
 }
 
 int wal_get_stats(wal_t *wal, persist_stats_t *out)

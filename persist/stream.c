@@ -181,50 +181,48 @@ static int on_close(void *cookie)
     return 0;
 }
 
-static int open_file(struct stream *s, const char *mode,
-                     cookie_io_functions_t functions, struct stream **out,
-                     FILE **file)
+static struct stream *stream_new(struct snapshot_reader *reader,
+                                 struct snapshot_writer *writer)
 {
-    FILE *f = fopencookie(s, mode, functions);
-
-    if (f == NULL) {
-        free(s);
-        return ERR_NOMEM;
-    }
-    (void)setvbuf(f, s->buffer, _IOFBF, sizeof s->buffer);
-    *out = s;
-    *file = f;
-    return 0;
-}
-
-int stream_to(struct snapshot_writer *writer, struct stream_patches *patches,
-              struct stream **out, FILE **file)
-{
-    static const cookie_io_functions_t functions = {
-        .write = on_write, .seek = on_seek, .close = on_close};
     struct stream *s = calloc(1, sizeof *s);
 
-    if (s == NULL) {
-        return ERR_NOMEM;
+    if (s != NULL) {
+        s->reader = reader;
+        s->writer = writer;
+        s->size = reader != NULL ? UINT64_MAX : 0;
     }
-    s->writer = writer;
-    s->patches = patches;
-    return open_file(s, "w", functions, out, file);
+    return s;
+}
+
+int stream_open(struct stream_ends *e, struct err_info *info)
+{
+    static const cookie_io_functions_t functions = {on_read, on_write, on_seek,
+                                                    on_close};
+    struct stream *s = stream_new(e->reader, e->writer);
+
+    e->file = s == NULL
+                  ? NULL
+                  : fopencookie(s, e->reader != NULL ? "r" : "w", functions);
+    if (e->file == NULL) {
+        free(s);
+        return err_set(info, ERR_NOMEM, "out of memory");
+    }
+    (void)setvbuf(e->file, s->buffer, _IOFBF, sizeof s->buffer);
+    s->patches = e->patches;
+    e->stream = s;
+    return 0;
 }
 
 int stream_copy(struct snapshot_reader *reader,
                 const struct stream_patches *patches,
                 struct snapshot_writer *writer, struct err_info *info)
 {
-    struct stream *s = calloc(1, sizeof *s);
+    struct stream *s = stream_new(reader, writer);
     int rv;
 
     if (s == NULL) {
         return err_set(info, ERR_NOMEM, "out of memory");
     }
-    s->reader = reader;
-    s->writer = writer;
-    s->size = UINT64_MAX;
     while (find_piece(s, s->position)) {
         s->used = number_min(s->value.size, PIECE_SIZE);
         memcpy(s->piece, s->value.data, s->used);
@@ -239,21 +237,6 @@ int stream_copy(struct snapshot_reader *reader,
     }
     free(s);
     return rv;
-}
-
-int stream_from(struct snapshot_reader *reader, struct stream **out,
-                FILE **file)
-{
-    static const cookie_io_functions_t functions = {
-        .read = on_read, .seek = on_seek, .close = on_close};
-    struct stream *s = calloc(1, sizeof *s);
-
-    if (s == NULL) {
-        return ERR_NOMEM;
-    }
-    s->reader = reader;
-    s->size = UINT64_MAX;
-    return open_file(s, "r", functions, out, file);
 }
 
 int stream_finish(struct stream *s, FILE *file, struct err_info *info)

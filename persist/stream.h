@@ -9,22 +9,23 @@
 #include "util/err.h"
 #include "snapshot/snapshot.h"
 
-struct stream;
+/* A stream has a reader, or a writer with its patches, which get the changes of
+ * pieces that the writer already has. All are borrowed until stream_finish. */
+struct stream_ends {
+    struct snapshot_reader *reader;
+    struct snapshot_writer *writer;
+    struct stream_patches *patches;
+    struct stream *stream;
+    FILE *file;
+};
 
-/* Open a stream that writes to the writer. Changes of pieces that the writer
- * already has go to `patches`. Both are borrowed until stream_finish. Errors:
- * ERR_NOMEM. */
-int stream_to(struct snapshot_writer *writer, struct stream_patches *patches,
-              struct stream **out, FILE **file);
+/* Set `stream` and `file`. Errors: ERR_NOMEM. */
+int stream_open(struct stream_ends *e, struct err_info *info);
 /* Copy all pieces from the reader to the writer, with their patches. Errors:
  * those of the three. */
 int stream_copy(struct snapshot_reader *reader,
                 const struct stream_patches *patches,
                 struct snapshot_writer *writer, struct err_info *info);
-/* Open a stream that reads from the reader, which is borrowed until
- * stream_finish. Errors: ERR_NOMEM. */
-int stream_from(struct snapshot_reader *reader, struct stream **out,
-                FILE **file);
 /* Flush and close the file, and free the stream. Returns the first error of the
  * writer or reader, ERR_STOPPED if another operation on the file failed, or 0.
  */

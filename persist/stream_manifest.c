@@ -1,5 +1,6 @@
 #include "persist/stream_manifest.h"
 
+#include "persist/error.h"
 #include "util/file.h"
 
 static const char first_name[] = "incoming/first";
@@ -72,9 +73,7 @@ int stream_manifest_begin(const char *dir, const struct snapshot_manifest *none,
     file_close(first);
     (void)file_path(path, dir, "incoming");
     rv = rv == 0 ? file_sync_dir(path) : rv;
-    return rv == 0 ? 0
-                   : err_set(info, rv, "cannot write to %s: %s", path,
-                             err_text(rv));
+    return error_about(info, rv, "write to", path);
 }
 
 void stream_manifest_end(const char *dir)

@@ -41,6 +41,7 @@ static void copy_field(struct wal_private *w, bool *copy, const int *field)
     if (__atomic_load_n(copy, __ATOMIC_RELAXED) != is_set(field)) {
         pthread_mutex_lock(&w->lock);
         __atomic_store_n(copy, is_set(field), __ATOMIC_RELAXED);
+        compact_space_limit_log(w);
         pthread_mutex_unlock(&w->lock);
     }
 }
@@ -126,64 +127,6 @@ int wal_destroy(wal_t *wal)
         memset(wal, 0, sizeof *wal);
     }
     return error_return(rv, &info);
-}
-
-/* Refuse a store that has the keys of a snapshot. The callbacks of one store
- * can get different engines. So the first replay is also refused after any load
- * of the snapshot of persist_init. */
-static int check_store(struct wal_private *w, const void *engine)
-{
-    struct streams *s = &w->streams;
-
-    if (loaded_since(engine, s->period) ||
-        (__atomic_load_n(&s->is_loaded, __ATOMIC_RELAXED) &&
-         !__atomic_load_n(&s->is_replayed, __ATOMIC_RELAXED))) {
-        return error_say(
-            ERR_INVALID,
-            "cannot replay the log over a snapshot: delete the "
-            "calls of snapshot_load and snapshot_apply_incremental "
-            "before it; the log alone has the complete state");
-    }
-    __atomic_store_n(&s->is_replayed, true, __ATOMIC_RELAXED);
-    return 0;
-}
-
-int wal_recover(wal_t *wal, void *engine,
-                int (*apply)(void *engine, uint8_t op, const char *key,
-                             const char *value))
-{
-    struct wal_private *w = wal_inside(wal);
-    struct err_info info = {0, ""};
-
-    if (w == NULL) {
-        return -1;
-    }
-    if (apply == NULL) {
-        return error_say(ERR_INVALID, "the callback is NULL");
-    }
-    if (check_store(w, engine) != 0) {
-        return -1;
-    }
-    return wal_return(w->dir, recover_replay(w, apply, engine, &info), &info);
-}
-
-int wal_recover_bytes(wal_t *wal, void *engine,
-                      int (*apply)(void *engine, const wal_op_t *op))
-{
-    struct wal_private *w = wal_inside(wal);
-    struct err_info info = {0, ""};
-
-    if (w == NULL) {
-        return -1;
-    }
-    if (apply == NULL) {
-        return error_say(ERR_INVALID, "the callback is NULL");
-    }
-    if (check_store(w, engine) != 0) {
-        return -1;
-    }
-    return wal_return(w->dir, recover_replay_bytes(w, apply, engine, &info),
-                      &info);
 }
 
 int wal_force_sync(wal_t *wal)

@@ -605,6 +605,36 @@ static void test_small_volume_accepts_every_append(void **state)
     }
 }
 
+/* The data are a fifth of the volume and do not compress, so their base needs
+ * more than the reserve. An append may have to wait for a slow merge. */
+static void test_volume_keeps_the_space_for_a_base(void **state)
+{
+    enum { VALUE = 8000, N_KEYS = 25 * MIB / VALUE, REFUSALS_MAX = 1000 };
+    char *value = value_of(VALUE), key[32];
+    unsigned random = 1;
+    wal_t wal;
+    (void)state;
+    assert_int_equal(
+        wal_set_option(NULL, WAL_OPTION_FILE_SIZE, WAL_MAX_FILE_SIZE), 0);
+    assert_int_equal(wal_init(&wal, temp_dir_path(&disk.dir, "data"), 0), 0);
+    assert_int_equal(wal_start_compaction(&wal, NULL, no_keys), 0);
+    for (unsigned i = 0; i < 12 * N_KEYS; i++) {
+        for (size_t k = 0; k < VALUE; k++) {
+            random = random * 1103515245 + 12345;
+            value[k] = (char)('0' + (random >> 26));
+        }
+        snprintf(key, sizeof key, "key-%u", i % N_KEYS);
+        for (int n = 0; wal_append(&wal, WAL_OP_SET, key, value) != 0; n++) {
+            assert_int_equal(errno, ENOSPC);
+            assert_true(n < REFUSALS_MAX);
+            usleep(10000);
+        }
+    }
+    free(value);
+    assert_int_equal(wal_destroy(&wal), 0);
+    temp_dir_remove_path(temp_dir_path(&disk.dir, "data"));
+}
+
 static void test_small_volume_without_compaction_is_filled(void **state)
 {
     wal_t wal;
@@ -867,6 +897,7 @@ int main(void)
         reserve_test(test_reserve_is_not_taken_by_a_later_process),
         reserve_test(test_reserve_is_not_taken_by_large_values),
         volume_test(test_small_volume_accepts_every_append),
+        volume_test(test_volume_keeps_the_space_for_a_base),
         volume_test(test_small_volume_without_compaction_is_filled),
         volume_test(test_small_volume_retains_files_until_it_is_full),
         volume_test(test_small_volume_accepts_appends_during_a_call),

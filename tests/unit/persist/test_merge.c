@@ -108,6 +108,34 @@ static void test_merge_of_many_small_deltas_keeps_the_base(void **state)
     assert_int_equal(x->n_ops, KEYS);
 }
 
+/* Each round adds other keys, so a merge would free nothing. */
+static void test_merge_waits_while_the_log_is_too_long(void **state)
+{
+    enum { ROUNDS = 12, KEYS = 100 };
+    struct fixture *x = *state;
+    struct wal_private *w;
+    struct throttle throttle;
+    struct err_info info;
+    unsigned random = 1;
+    fixture_open(x, 0);
+    w = x->wal.wal_private;
+    for (unsigned i = 0; i < (ROUNDS + 1) * KEYS; i++) {
+        set_random(x, i, &random);
+    }
+    assert_int_equal(wal_force_sync(&x->wal), 0);
+    assert_int_equal(wal_set_option(&x->wal, WAL_OPTION_COMPACT_LOG_BYTES, 1),
+                     0);
+    compact_enter(w);
+    throttle_start(&throttle, w, false);
+    for (unsigned i = 1; i <= ROUNDS; i++) {
+        assert_int_equal(compact_range(w, i * KEYS, &throttle, &info), 0);
+    }
+    compact_leave(w);
+    assert_int_equal(n_files(x), ROUNDS);
+    compact(x);
+    assert_true(n_files(x) < ROUNDS);
+}
+
 /* Merges that failed for lack of space can leave a full chain. */
 static void test_merge_in_a_full_chain_succeeds(void **state)
 {
@@ -148,6 +176,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         fixture_test(test_merge_of_deltas_keeps_tombstones),
         fixture_test(test_merge_of_many_small_deltas_keeps_the_base),
+        fixture_test(test_merge_waits_while_the_log_is_too_long),
         fixture_test(test_merge_in_a_full_chain_succeeds),
     };
     return cmocka_run_group_tests_name("merge", tests, NULL, NULL);

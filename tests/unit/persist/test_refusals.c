@@ -103,10 +103,9 @@ static void test_refusals_missing_out_parameters_are_rejected(void **state)
 
 static int make(const char *dir, struct err_info *info)
 {
-    char *path = NULL;
-    int rv = directory_make(dir, &path, info);
-    assert_true(rv == 0 ? path[0] == '/' : path == NULL);
-    free(path);
+    char path[DIRECTORY_PATH_MAX];
+    int rv = directory_make(dir, path, info);
+    assert_true(rv != 0 || path[0] == '/');
     return rv;
 }
 

@@ -71,6 +71,31 @@ static void test_state_compaction_reports_a_store_that_differs(void **state)
     finish(*state);
 }
 
+static int get_keys_twice(void *engine, char ***keys, int *count)
+{
+    int rv = program_get_keys(engine, keys, count);
+    *keys = realloc(*keys, 2 * (size_t)*count * sizeof **keys);
+    for (int i = 0; i < *count; i++) {
+        (*keys)[*count + i] = strdup((*keys)[i]);
+    }
+    *count *= 2;
+    return rv;
+}
+
+static void test_state_compaction_ignores_a_repeated_key(void **state)
+{
+    struct program *g = begin(*state);
+    program_ok(
+        wal_compact_logs(&g->p.wal, g, get_keys_twice, program_get_value));
+    memcpy(other.exists, g->exists, sizeof other.exists);
+    other.exists[0] = false;
+    other.exists[999] = true; /* as many keys */
+    refused(
+        wal_compact_logs(&g->p.wal, &other, get_keys_twice, program_get_value),
+        EINVAL, "lacks a key");
+    finish(*state);
+}
+
 static void *append_one(void *g)
 {
     program_change(g, WAL_OP_SET, 200, 201);
@@ -310,6 +335,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         fixture_test(test_state_compaction_reports_a_store_that_differs),
+        fixture_test(test_state_compaction_ignores_a_repeated_key),
         fixture_test(test_state_compaction_during_appends_keeps_all_keys),
         fixture_test(test_state_compaction_of_zero_bytes_succeeds),
         fixture_test(test_state_replay_over_a_snapshot_is_rejected),
