@@ -136,5 +136,7 @@ which are random letters. The ratio is to the best other store; above 1, the lib
 moving window.
   A store is *at rest* when its threads have become idle and it is closed. No compaction is manual.
 - Memory excludes mapped files. The disk of the library includes its `reserve` of up to 16 MiB.
+- The library compacts late, which saves processor time but raises its peak disk. Its log has
+  [a limit](reference/LIBRARY.md#the-pace-of-the-compaction), which an option lowers.
 
 {tables(r)}'''
