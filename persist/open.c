@@ -13,7 +13,6 @@
 #include <string.h>
 
 #include "persist/compact.h"
-#include "persist/directory.h"
 #include "persist/error.h"
 #include "persist/loaded.h"
 #include "util/checksum.h"
@@ -133,7 +132,7 @@ static int open_log(struct wal_private *w, bool is_copy, struct err_info *info)
 {
     struct snapshot_manifest *chain = &w->compaction.chain;
     struct recover_cover cover = {0, false};
-    struct raftlog_options options;
+    struct raftlog_options options = {0};
     struct raftlog_report report;
     struct raftlog_io io;
     int rv;
@@ -148,7 +147,6 @@ static int open_log(struct wal_private *w, bool is_copy, struct err_info *info)
     estimate_init(&w->estimate, chain);
     w->compaction.live = w->estimate.live;
     snapshot_manifest_clear(chain);
-    memset(&options, 0, sizeof options);
     memcpy(options.cluster_id, w->cluster_id, sizeof options.cluster_id);
     options.node_id = NODE_ID;
     options.segment_bytes = wal_option_get(w, WAL_OPTION_FILE_SIZE);
@@ -386,15 +384,19 @@ static void join_within(pthread_t thread, unsigned timeout_ms)
 {
     enum { SLICE_MS = 100 };
 
-    /* In slices, so that a jump of the clock or a pause of the process does not
-     * use up the time. */
-    for (unsigned ms = 0; ms < timeout_ms; ms += SLICE_MS) {
+    /* In slices, so that a wrong clock or a pause of the process does not use
+     * up the time. */
+    for (uint64_t ms = 0; ms < timeout_ms;) {
+        uint64_t began = service_clock_ns(CLOCK_MONOTONIC);
         uint64_t at = service_clock_ns(CLOCK_REALTIME) + SLICE_MS * NS_PER_MS;
         struct timespec t = {(time_t)(at / NS_PER_S), (long)(at % NS_PER_S)};
 
         if (pthread_timedjoin_np(thread, NULL, &t) == 0) {
             return;
         }
+        (void)nanosleep(&(struct timespec){0, NS_PER_MS}, NULL);
+        ms += number_min(SLICE_MS, (service_clock_ns(CLOCK_MONOTONIC) - began) /
+                                       NS_PER_MS);
     }
     pthread_detach(thread);
 }

@@ -15,6 +15,7 @@
 
 enum { NS_PER_MS = 1000000, NS_PER_S = 1000000000 };
 enum { SLOW_READING_NS = 160 * NS_PER_MS, HOLD_MS_MAX = 50 };
+enum { SLOW_WALL_S = 60 }; /* behind that of the kernel, as with libfaketime */
 
 static uint64_t skipped_ns;      /* atomic */
 static int64_t n_changes_left;   /* atomic */
@@ -51,6 +52,8 @@ WRAP(int, clock_gettime, (clockid_t clock, struct timespec *t))
     int rv = __real_clock_gettime(clock, t);
     if (clock == CLOCK_MONOTONIC) {
         add_ns(t, __atomic_load_n(&skipped_ns, __ATOMIC_RELAXED));
+    } else if (clock == CLOCK_REALTIME) {
+        t->tv_sec -= SLOW_WALL_S;
     } else if (clock == CLOCK_THREAD_CPUTIME_ID) {
         slow_ns +=
             __atomic_load_n(&is_slow, __ATOMIC_RELAXED) ? SLOW_READING_NS : 0;
