@@ -166,8 +166,8 @@ static int adopt(struct wal_private *w, const struct snapshot_file *file,
     return rv;
 }
 
-/* Releases 1.0 and 1.1 listed the keys of each file of the program's snapshot.
- * Nothing reads these lists. */
+/* A stored directory can have a list of the keys of each file of the program's
+ * snapshot. Nothing reads these lists. */
 static int delete_key_list(void *dir, const char *name)
 {
     char path[FILE_PATH_MAX];

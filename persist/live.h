@@ -41,7 +41,7 @@ uint64_t live_bytes(const struct live *l);
 /* Encode the sample for a chain that ends with `last`. Returns the size. */
 size_t live_encode(const struct live *l, const struct snapshot_file *last,
                    uint8_t out[LIVE_ENCODED_MAX]);
-/* The size is unknown if a release before 1.0 has changed the chain. */
+/* The size is unknown if the manifest has no sample for this chain. */
 void live_decode(const struct snapshot_manifest *chain, struct live *out);
 
 #endif

@@ -311,7 +311,7 @@ static int adopt(struct snapshot_private *s, const struct snapshot_file *first,
     if (last != NULL) {
         next->files[next->n_files++] = *last;
     }
-    next->configuration = NULL; /* 1.0 and 1.1 kept sequences of a log here */
+    next->configuration = NULL; /* a stored chain can have marks here */
     next->configuration_size = 0;
     rv = s->chain.n_files == 0 ? stream_manifest_begin(s->dir, &s->chain, info)
                                : 0;
@@ -339,7 +339,7 @@ static int create_base(struct snapshot_private *s, const struct call *call,
 }
 
 /* Check that a new increment could be applied. The whole chain counts, because
- * releases before 0.9 stored increments with gaps. */
+ * stored increments can have gaps. */
 static int check_start(const struct snapshot_private *s, uint64_t from,
                        struct err_info *info)
 {

@@ -246,6 +246,10 @@ static void test_wal_wrong_arguments_are_rejected(void **state)
     check_refused(wal_recover(NULL, x, fixture_apply), EINVAL);
     check_refused(wal_set_option(&x->wal, (enum wal_option)0, 1), EINVAL);
     check_refused(wal_set_option(&x->wal, (enum wal_option)99, 1), EINVAL);
+    for (int unused = 11; unused <= 16; unused++) {
+        check_refused(wal_set_option(&x->wal, (enum wal_option)unused, 0),
+                      EINVAL);
+    }
     check_refused(wal_set_option(&x->wal, WAL_OPTION_SYNC_POLICY, 9), EINVAL);
     check_refused(wal_set_option(&x->wal, WAL_OPTION_FILE_SIZE, 1 << 20),
                   EINVAL);
