@@ -150,7 +150,7 @@ int main(int argc, char **argv)
 
     if (strcmp(first, "-v") == 0 || strcmp(first, "--version") == 0) {
         printf("Redis server v=%s concordkv=" CONCORDKV_VERSION "\n",
-               info_redis_version(LEVEL_MAX));
+               INFO_REDIS_VERSION);
         return fflush(stdout) != 0;
     }
     if (strcmp(first, "-h") == 0 || strcmp(first, "--help") == 0) {

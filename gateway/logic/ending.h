@@ -6,7 +6,7 @@
  * its writes depends on how far that write has got:
  * - Not sent yet: it is never sent, and gets -CLUSTERDOWN.
  * - On the link: the node is asked to drop the write if it has not begun it. A
- *   write that has begun runs, once. A node of release 0.4 is not asked.
+ *   write that has begun runs, once.
  * - In doubt, because the link was lost: it is never sent again. The first try
  *   may have run, or may still run until the failover is complete.
  * - A pop that has run: its elements are pushed back. Transactions and scripts

@@ -163,7 +163,9 @@ static struct bytes take_frames(struct gateway *g, struct node *node,
         }
         body = (struct bytes){rest.data + LINK_DOWN_BYTES, head.small};
         rest = bytes_after(rest, LINK_DOWN_BYTES + body.size);
-        if (head.kind == LINK_STATUS) {
+        if (head.kind == LINK_STATUS && !node->has_options) {
+            choice_drop(g, node, "the node is too old; upgrade it");
+        } else if (head.kind == LINK_STATUS) {
             choice_note_time(g);
             nodes_note_status(g, node, &head, body);
             choice_note_status(g, node);

@@ -70,8 +70,7 @@ void question_answer(struct core *s, const struct question_kind *kind,
     char text[ERR_MESSAGE_MAX];
     struct question *q = NULL;
 
-    if ((answer->status == 0 && kind->omits_success) ||
-        (answer->status == ERR_NOTLEADER && kind->omits_not_leader)) {
+    if (answer->status == 0 && kind->omits_success) {
         return;
     }
     if (to != s->self_id) {

@@ -35,8 +35,7 @@ struct question_kind {
     void (*answered)(struct question *q, int status, const char *text);
     /* Ask the same leader again after this time without an answer; 0: never. */
     unsigned repeat_ms;
-    /* Send no answer for the status 0, or for ERR_NOTLEADER. */
-    bool omits_success, omits_not_leader;
+    bool omits_success; /* send no answer for the status 0 */
 };
 
 struct question_ids {

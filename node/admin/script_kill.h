@@ -7,8 +7,6 @@
  *   is not repeated in the same term, because a second kill could stop a
  *   different script.
  * - The leader changes: the new leader is asked, as it runs the script again.
- * - The feature level is below 4, so the leader may run release 0.3: a follower
- *   replies -NOTBUSY, as a follower of 0.3 does.
  *
  * Thread: the loop. */
 #ifndef NODE_ADMIN_SCRIPT_KILL_H

@@ -166,8 +166,8 @@ static uint64_t stored_bytes(const struct command *c,
     if (!command_changes_keys(c)) {
         return 0;
     }
-    /* The hash commands that release 0.5 added (LEVEL_5) include all that set
-     * the expiry of a field. */
+    /* The hash commands of LEVEL_5 include all that set the expiry of a
+     * field. */
     if ((c->categories & (CATEGORY_SORTEDSET | CATEGORY_GEO)) != 0 ||
         ((c->categories & CATEGORY_HASH) != 0 && c->level == LEVEL_5)) {
         bytes += arguments;
@@ -250,7 +250,7 @@ static void add_command(void *ctx, const struct command *c, uint32_t argc,
     b->created += created;
     b->stored += stored_bytes(c, &e, argv, arguments);
     /* The original of a moved element may be freed only after the entry. So may
-     * a collection of release 0.3, which MOVE must copy. */
+     * a collection that is not movable, which MOVE must copy. */
     if ((c->flags & COMMAND_MOVES) != 0 || c->code == COMMAND_CODE_MOVE) {
         b->stored += visited;
     }

@@ -22,9 +22,9 @@ bool channels_subscribes(const struct command *c);
 uint32_t channels_count(const struct command *c, uint32_t argc);
 /* Whether a SUBSCRIBE or PSUBSCRIBE asks only for Sentinel events, such as
  * "+switch-master". Such a subscription works without a leader and without an
- * ACL rule, and receives only the events of its own node. This keeps users of
- * release 0.2 working: that release had only these subscriptions, and no rules
- * about channels. has_rules: the user has rules about channels. */
+ * ACL rule, and receives only the events of its own node. So a stored user
+ * without rules about channels can subscribe to them. has_rules: the user has
+ * rules about channels. */
 bool channels_are_for_sentinel(const struct command *c, uint32_t argc,
                                const struct bytes *argv, bool has_rules);
 

@@ -102,7 +102,8 @@ static void reply_usage(struct command_env *env, struct bytes key,
     if (item == NULL) {
         resp_null(reply);
     } else if (store_type_is_tree(store_item_type(item))) {
-        /* A token of ONCE stores the reply, also on nodes of release 0.3. */
+        /* A token of ONCE stores the reply, so it follows the level of the
+         * store. */
         bool with_runs = env->is_unlogged || level_get(env->store) >= LEVEL_4;
 
         collection_open(&c, env->store, env->db, key, store_item_kind(item),

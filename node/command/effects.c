@@ -191,7 +191,7 @@ static int change_item(const struct command_env *env, const struct effect *e)
         rc = store_delete(store, STORE_SCRIPTS, e->key);
         return rc == ERR_NOTFOUND ? 0 : rc;
     }
-    /* Record that releases 0.1 and 0.2 can no longer load the store. */
+    /* The first format of snapshots cannot hold this item. */
     rc = store_leave_old_format(store);
     return rc != 0 ? rc
            : e->kind == EFFECT_KEEP_TOKEN

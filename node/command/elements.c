@@ -214,7 +214,7 @@ bool command_may_add(struct command_env *env, uint64_t n_elements,
 bool command_may_allocate(const struct command_env *env, uint64_t n_bytes,
                           struct buffer *reply)
 {
-    /* Log entries from before release 0.4 (LEVEL_4) had no such limit. */
+    /* Log entries below level 4 have no such limit. */
     if (command_since(env, LEVEL_4) && n_bytes > env->limits->processed_max) {
         resp_errorf(
             reply,

@@ -19,10 +19,8 @@
 /* The optional fields of rows. */
 command_effects_cb command_effects_bitfield, command_effects_restore,
     command_effects_set, command_effects_setbit, command_effects_setrange;
-command_effects_cb command_effects_delex, command_effects_msetex,
-    command_effects_once;
-command_effects_cb command_effects_acl, command_effects_config,
-    command_effects_object;
+command_effects_cb command_effects_msetex, command_effects_once;
+command_effects_cb command_effects_acl, command_effects_object;
 /* argv[2], if present, is the number of elements in the reply. */
 command_effects_cb command_effects_counted;
 /* LMPOP and ZMPOP: counted keys, a direction, and COUNT. */
@@ -207,8 +205,8 @@ void command_reply_arity(struct buffer *reply, const char *name);
 void command_reply_bad_subcommand(const char *name, struct bytes subcommand,
                                   struct buffer *reply);
 
-/* Refuse KEEPREF, DELREF and ACKED in XADD and XTRIM, exactly as release 0.5
- * does. False after writing an error reply. */
+/* Refuse KEEPREF, DELREF and ACKED in XADD and XTRIM, as entries below level 6
+ * do. False after writing an error reply. */
 bool command_check_no_rule(const struct command *c, uint32_t argc,
                            const struct bytes *argv, struct buffer *reply);
 

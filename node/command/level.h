@@ -3,8 +3,7 @@
  *
  * Levels are counted apart from releases. A release adds the next level only if
  * it has entries that the previous release cannot apply, and it supports all
- * earlier levels. Levels 2 to 7 began with the releases 0.2 to 0.7; releases
- * 0.8 to 1.0 added none.
+ * earlier levels in stored data.
  *
  * The level is part of the replicated state, and only an entry of the kind
  * PROPOSAL_LEVEL raises it. node/session/upgrade.h decides when. */

@@ -1,6 +1,6 @@
 /* The limits of a request, and the errors that report them.
  *
- * command_limits_old applies to the log entries of releases before 0.4. */
+ * command_limits_old applies to the log entries of version 1 and 2. */
 #include "node/command/internal.h"
 
 enum { WORK_PER_MS = 1 << 14 };

@@ -125,7 +125,7 @@ static bool is_better_copied(const struct collection *c, uint64_t n)
 }
 
 /* Count the work of copying n elements. In log entries of format version 1 and
- * 2, the bytes of each element count too, as they did in release 0.3. */
+ * 2, the bytes of each element count too. */
 static void count_copied(struct command_env *env, const struct collection *c,
                          uint64_t rank, uint64_t n)
 {

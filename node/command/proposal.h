@@ -17,8 +17,8 @@
  *   SESSION      u8 kind of change (stamp.h) | argument; needs flag 8
  *
  * The version (version.h) is part of the meaning of an entry. A write has that
- * of the cluster's level. At LEVEL_MIN it has version 1, unless it has effects
- * or a command of release 0.3 (command_is_new).
+ * of the cluster's level, which is at least LEVEL_SERVED. A sweep has the
+ * oldest version that can express it.
  *
  * Flag 1 selects RESP3 for the reply.
  * Flag 2 marks a request with a script or a token. It is forwarded, but never
@@ -79,7 +79,7 @@ struct proposal {
     bool holds_job;  /* flag 16 */
     bool rewinds;    /* flag 64 */
     /* The feature level that it needs, or with PROPOSAL_LEVEL sets. 0 stands
-     * for LEVEL_MIN; it selects the version. */
+     * for LEVEL_SERVED; it selects the version. */
     uint8_t level;
     uint8_t kind;
     uint8_t db;                  /* in which it runs */
@@ -119,9 +119,6 @@ void proposal_clear(struct proposal *p);
 typedef void proposal_visit_cb(void *ctx, const struct command *c,
                                uint32_t argc, const struct bytes *argv);
 void proposal_visit(const struct proposal *p, proposal_visit_cb *cb, void *ctx);
-/* The level with which to encode a write: that of the cluster, or a higher one
- * that its commands, its size or p->level need. */
-uint8_t proposal_choose_level(const struct proposal *p, unsigned cluster_level);
 /* The version of a decoded proposal. */
 const struct version *proposal_version(const struct proposal *p);
 /* Whether a decoded proposal has a command with this flag. Changes argv unless

@@ -71,8 +71,7 @@ bool revision_compare(struct command_env *env, struct bytes key,
 {
     uint64_t revision;
 
-    /* In a transaction that a release before 0.3 (LEVEL_3) logged, IFREV was a
-     * syntax error. Replaying that entry must give the same error. */
+    /* In an entry of version 1, IFREV is a syntax error. */
     if (!command_since(env, LEVEL_3)) {
         resp_error(reply, command_error_syntax);
         return false;

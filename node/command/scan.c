@@ -289,7 +289,7 @@ static uint64_t page_count(const struct scan *s, const struct collection *c)
     return s->count < fitting ? s->count : fitting;
 }
 
-/* An entry must have the same reply on a node of release 0.5. */
+/* An entry that was logged below level 6 must keep its reply. */
 static enum collection_cursors cursors_for(const struct command_env *env)
 {
     return level_get(env->store) >= LEVEL_6 ? CURSORS_31_BIT

@@ -34,7 +34,7 @@ struct source {
 struct call {
     uint64_t numbers[4], now_ms;
     struct bytes text;
-    /* RELEASE may end "aborting"; in entries of release 0.5 on. */
+    /* RELEASE may end "aborting"; in entries from level 5 on. */
     bool releases_aborting;
 };
 

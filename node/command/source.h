@@ -4,7 +4,7 @@
  *
  *   none -BEGIN-> copying -AT-> following -OPEN-> open -a write-> done
  *   all but done -CANCEL-> aborting -DROP-> none
- *   aborting -RELEASE-> open, with a complete copy, if all members run 0.5+
+ *   aborting -RELEASE-> open, with a complete copy, from level 5 on
  *
  * In the phases copying, following and aborting, no key expires, and only
  * batches may write. A batch is a transaction that begins with IMPORT AT, and

@@ -306,7 +306,7 @@ static bool may_open(const struct stamp *stamp, struct bytes user,
 {
     const uint8_t mark = MARK_SESSION;
     struct session_count session_count = {user, env->now_ms, 0};
-    /* Log entries from before release 0.6 (LEVEL_6) have a lower limit. */
+    /* Log entries below level 6 have a lower limit. */
     unsigned n_max = command_since(env, LEVEL_6) ? STAMP_USER_SESSIONS_MAX
                                                  : STAMP_OLD_SESSIONS_MAX;
 
@@ -370,7 +370,7 @@ void stamp_change(const struct stamp *stamp, const struct stamp_change *change,
         if (!may_open(stamp, change->argument, env, reply)) {
             return;
         }
-        /* Record that releases 0.1 and 0.2 can no longer load the store. */
+        /* The first format of snapshots cannot hold a session. */
         if (store_leave_old_format(env->store) != 0) {
             env->error = ERR_NOMEM;
             return;

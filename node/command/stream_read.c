@@ -227,8 +227,7 @@ static bool open_source(struct command_env *env, const struct stream_read *r,
 {
     struct stream *s = &out->s;
     struct stream_id id = STREAM_ID_MIN;
-    /* "+" reads the last entry, once all members run release 0.6 (feature level
-     * 6). */
+    /* "+" reads the last entry from feature level 6 on. */
     bool wants_last = !r->has_group && bytes_is(r->ids[i], "+") &&
                       level_get(env->store) >= LEVEL_6;
 

@@ -138,11 +138,11 @@ static bool parse_add(uint32_t argc, const struct bytes *argv, bool adds,
     return true;
 }
 
-/* Refuse a rule in XADD and XTRIM, as releases before 0.6 did. */
+/* Refuse a rule in XADD and XTRIM, as entries below level 6 do. */
 bool command_check_no_rule(const struct command *c, uint32_t argc,
                            const struct bytes *argv, struct buffer *reply)
 {
-    /* A second rule gets the error that any rule had before release 0.6. */
+    /* A second rule gets the error that any rule has below level 6. */
     struct add_args a = {.rule = bytes_of("KEEPREF")};
 
     return (c->code != COMMAND_CODE_XADD && c->code != COMMAND_CODE_XTRIM) ||
@@ -228,7 +228,7 @@ static uint64_t trim_by_rule(struct command_env *env, struct stream *s,
     struct stream_iter it;
     struct stream_entry e;
     struct stream_group g;
-    /* Log entries from before release 0.7 (LEVEL_7) skip without a limit. */
+    /* Log entries below level 7 skip without a limit. */
     bool is_bounded = a->limit > 0 && command_since(env, LEVEL_7);
     uint64_t n_skips_max = is_bounded
                                ? number_max((uint64_t)a->limit, TRIM_SKIPS_MIN)

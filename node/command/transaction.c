@@ -205,8 +205,9 @@ void transaction_look(struct command_env *env, struct bytes key,
     }
 }
 
-/* A watch of release 0.1 has another hash for a large value, which reads all of
- * it. No entry from level 4 on has such a watch. */
+/* A watch in an old entry may have the old hash of a large value
+ * (store_item_old_hash), which reads all of it. No entry from level 4 on has
+ * such a watch. */
 static bool watch_holds(const struct transaction_watch *was,
                         struct command_env *env)
 {

@@ -49,7 +49,10 @@ struct version {
 enum {
     VERSION_TABLE(VERSION_LEVEL) LEVEL_UNKNOWN,
     LEVEL_MAX = LEVEL_UNKNOWN - 1,
-    LEVEL_MIN = LEVEL_3 /* of a cluster that has not recorded a level */
+    LEVEL_MIN = LEVEL_3, /* of a cluster that has not recorded a level */
+    /* The lowest level at which a node runs a client's write, serves a gateway
+     * or accepts a peer. A leader raises a lower level to it first. */
+    LEVEL_SERVED = LEVEL_7
 };
 #undef VERSION_LEVEL
 

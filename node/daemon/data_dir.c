@@ -13,8 +13,7 @@
 _Static_assert((int)IDENTITY_FOUNDERS_MAX == (int)CLUSTER_MEMBERS_MAX,
                "the identity holds all founders");
 
-/* Release 0.2 left it in a directory without data that was to get another id.
- */
+/* Found in a directory without data whose plain id was to be replaced. */
 static const char next_identity[] = "identity.next";
 
 static bool is_empty(const struct identity *id)

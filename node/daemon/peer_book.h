@@ -1,10 +1,10 @@
-/* Reads data_dir/peers, in which releases 0.1 and 0.2 recorded the instance ids
- * of the other nodes.
+/* Reads data_dir/peers, which has the instance ids of the members with a plain
+ * id.
  *
- * These releases give an empty directory the id of the one that was lost, and
- * it may have begun a cluster of its own. So a member with a plain id must keep
- * its instance id (node/wire/admission.c). Other ids name their disk. If the
- * file is missing or damaged, the book is empty.
+ * An empty directory may have the plain id of one that was lost, and it may
+ * have begun a cluster of its own. So a member with a plain id must keep its
+ * instance id (node/wire/admission.c). Other ids name their disk. If the file
+ * is missing or damaged, the book is empty.
  *
  * Layout (little-endian): "CKVpeers" | u32 version 1 | u32 n |
  * n * (u64 id, instance id 16) | u64 XXH3-64 of everything before. */

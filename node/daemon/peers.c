@@ -137,7 +137,7 @@ static bool is_outdated(const struct daemon *d,
                         const struct transport_peer *peer)
 {
     return peer->levels.supported != 0 &&
-           peer->levels.supported < service_level(d->service);
+           peer->levels.supported < daemon_level_needed(d);
 }
 
 void daemon_peers_update(struct daemon *d)

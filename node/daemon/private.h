@@ -177,6 +177,8 @@ void daemon_measure_traffic(struct daemon *d);
 /* level.c */
 /* The highest feature level that --feature-level-max allows. */
 uint8_t daemon_level_allowed(const struct daemon *d);
+/* The feature level that a peer must support. */
+unsigned daemon_level_needed(const struct daemon *d);
 /* Report to the service which level the members allow. */
 void daemon_level_sync(struct daemon *d);
 /* Errors: ERR_VERSION, the state has a level that this release lacks. */

@@ -2,8 +2,8 @@
  * example after a start from a terminal that lacks the password.
  *
  * data_dir/protection names the kinds of protection of the last start, one word
- * on each line. It holds no secret. Unknown words are ignored, and release 0.3
- * ignores the whole file. A missing file means no protection. */
+ * on each line. It holds no secret. Unknown words are ignored. A missing file
+ * means no protection. */
 #ifndef NODE_DAEMON_PROTECTION_H
 #define NODE_DAEMON_PROTECTION_H
 

@@ -133,7 +133,7 @@ void daemon_refused(void *ctx, const struct transport_refused *r)
     } else if (!by_peer && r->other->run == d->self.run) {
         d->has_alias |= r->to == member_seat(member_number(d->self.id));
     } else if (r->other != NULL &&
-               r->other->levels.supported >= service_level(d->service)) {
+               r->other->levels.supported >= daemon_level_needed(d)) {
         daemon_waiting_refused(d, r); /* an older node gets no seat */
     }
 }
@@ -297,7 +297,7 @@ void daemon_standing_sync(struct daemon *d, const struct replica_status *s)
     }
     self.node.levels.supported = LEVEL_MAX;
     self.node.levels.allowed = daemon_level_allowed(d);
-    self.level = service_level(d->service);
+    self.level = daemon_level_needed(d);
     self.serves = now.name == NULL;
     self.leads_alone = leads_alone(s);
     self.halted = d->halt[0] != '\0';

@@ -96,7 +96,7 @@ static bool propose_sweep(struct leader *l, bool rewinds)
 {
     const struct proposal p = {.kind = PROPOSAL_SWEEP,
                                .rewinds = rewinds,
-                               .level = rewinds ? LEVEL_5 : 0,
+                               .level = rewinds ? LEVEL_5 : LEVEL_2,
                                .sweep_max =
                                    rewinds ? UINT64_MAX : EXPIRY_KEYS_MAX};
     uint32_t size;

@@ -59,8 +59,11 @@ enum write_space leader_space_of(const struct leader *l,
                    : WRITE_SPACE_GROWS;
     }
     proposal_visit(p, detect_flush, &flushes);
-    return flushes || proposal_changes_users(p) ? WRITE_SPACE_LAST
-                                                : WRITE_SPACE_DELETES;
+    /* No write runs before the entry that raises the level, not even a
+     * flush. */
+    return flushes || proposal_changes_users(p) || p->kind == PROPOSAL_LEVEL
+               ? WRITE_SPACE_LAST
+               : WRITE_SPACE_DELETES;
 }
 
 /* Errors: ERR_BUSY, ERR_NOSPACE. */

@@ -231,8 +231,7 @@ static void list(struct request *r)
  * of a live gateway, and lose the replies on their way. False: call again. */
 static bool end(struct request *r)
 {
-    struct proposal p = {
-        .kind = PROPOSAL_SESSION, .level = LEVEL_4, .change.kind = STAMP_CLOSE};
+    struct proposal p = {.kind = PROPOSAL_SESSION, .change.kind = STAMP_CLOSE};
     struct stamp_session at = {0};
     char id[ID_DIGITS + 1];
     int rc;

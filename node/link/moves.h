@@ -10,8 +10,6 @@
  * (remote_subscribers.h). That peer ends the link at the latest when it applies
  * the move, and then sends its new counts before its new list.
  *
- * Releases before 1.0 neither send nor read the note.
- *
  * Thread: the loop. */
 #ifndef NODE_LINK_MOVES_H
 #define NODE_LINK_MOVES_H

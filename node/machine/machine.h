@@ -139,7 +139,7 @@ struct machine_outcome {
     /* The expired keys, fields and tokens that the entry has deleted. */
     uint64_t n_expired;
     uint64_t n_expired_keys;
-    bool hit_new_limit; /* refused for a limit that release 0.1 lacked */
+    bool hit_new_limit; /* see struct command_env */
     struct store_counts before, after;
 };
 /* Called when an entry has been applied or abandoned. outcome is borrowed. */

@@ -154,9 +154,8 @@ static bool add_key(struct credentials *c, const uint8_t *secret, size_t size)
            derive(secret, size, "concordkv peer key", k->key);
 }
 
-/* Add the key of a word as it is written, which is the only one that release
- * 0.2 knows. Then add that of the same word in a file without, or with, a byte
- * order mark. */
+/* Add the key of a word as it is written. Then add that of the same word in a
+ * file without, or with, a byte order mark. */
 static bool add_secret(struct credentials *c, const uint8_t *word, size_t size)
 {
     size_t mark = value_bom_size(word, size),

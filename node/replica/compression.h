@@ -12,7 +12,6 @@
 #include "node/wire/compressed.h"
 
 struct replica;
-struct replica_peer;
 
 enum { COMPRESSION_PIECES_MAX = 16 };
 
@@ -30,14 +29,12 @@ struct compression {
 };
 
 /* The piece that begins with the entry `first` and ends by the entry `end`,
- * borrowed until the next call of this file. NULL: there is none, or the peer
- * gets plain messages. */
-const struct compression_piece *
-compression_find(const struct replica *r, const struct replica_peer *peer,
-                 uint64_t first, uint64_t end);
+ * borrowed until the next call of this file. NULL: there is none, or messages
+ * are not compressed. */
+const struct compression_piece *compression_find(const struct replica *r,
+                                                 uint64_t first, uint64_t end);
 /* Whether to call compression_add for entries of this encoded size. */
-bool compression_is_due(struct replica *r, const struct replica_peer *peer,
-                        size_t size);
+bool compression_is_due(struct replica *r, size_t size);
 /* Make a piece of the encoded entries first..last, borrowed as above. NULL:
  * they do not compress. */
 const struct compression_piece *compression_add(struct replica *r,

@@ -70,15 +70,15 @@ void diagnosis_peer_lost(struct replica *r, struct replica_peer *peer);
 /* Handle WIRE_FITNESS. */
 void diagnosis_received(struct replica *r, const struct wire_message *m);
 /* Whether a voter that is not known should have reported by now. It need not if
- * it has just connected, or if its release is before 0.7. */
+ * it has just connected. */
 bool diagnosis_misses_report(const struct replica *r,
                              const struct replica_peer *peer);
 /* Whether a known voter has reported no overdue probe of another voter. */
 bool diagnosis_reaches(const struct replica *r, uint64_t from, uint64_t to);
 
 /* The diagnosis of a voter, borrowed until the next event of the replica. Never
- * NULL: any other id gives one that is not known. Only voters have diagnoses,
- * and only of voters that run release 0.7 or later. */
+ * NULL: any other id gives one that is not known. Only voters have
+ * diagnoses. */
 const struct diagnosis_voter *replica_diagnosis(const struct replica *r,
                                                 uint64_t id);
 

@@ -532,8 +532,8 @@ static void fire_timeout(struct replica *r, uint64_t now)
     }
 }
 
-/* Release 0.6 refuses a compressed log. From level 7 on, which is committed and
- * never falls, it cannot run this node anyway. */
+/* Compressed frames are a format of level 7, so they begin once that level is
+ * committed. */
 static void update_compression(struct replica *r)
 {
     if (machine_is_committed(r->machine)) {

@@ -15,8 +15,7 @@
  * Each result is the mean of a second, because a minimum would hide loss. Of
  * the last PROBE_SECONDS, the PROBE_RANK-th highest mean counts.
  *
- * A round is one run of the timer that sends the probes. Only peers of release
- * 0.7 or later (LEVEL_7) take part. Thread: the loop. */
+ * A round is one run of the timer that sends the probes. Thread: the loop. */
 #ifndef NODE_REPLICA_PROBE_H
 #define NODE_REPLICA_PROBE_H
 

@@ -214,7 +214,7 @@ static bool send_piece(struct replica *r, struct replica_peer *peer,
     const struct replication_range *range = &peer->replication.range;
     const struct compression_piece *piece = NULL;
     uint64_t last_term = entries[n - 1].term;
-    bool compresses = compression_is_due(r, peer, bytes);
+    bool compresses = compression_is_due(r, bytes);
     struct wire_frame frame;
 
     encode_head(r, range->sent, range->sent_term, n, &frame);
@@ -264,7 +264,7 @@ static size_t send_cached(struct replica *r, struct replica_peer *peer,
     const struct replication_range *range = &peer->replication.range;
     uint64_t end = sendable_end(r, peer);
     const struct compression_piece *piece =
-        compression_find(r, peer, range->sent + 1, end);
+        compression_find(r, range->sent + 1, end);
     struct raftlog_entry entries[PIECE_ENTRIES];
     size_t bytes = 0;
     size_t n = 0;

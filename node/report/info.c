@@ -18,9 +18,7 @@ static void put_server(struct report *r, const struct info_facts *f)
 {
     const struct info_process *p = f->process;
     char metric[REPORT_METRIC_MAX];
-    report_text(
-        r, "redis_version",
-        info_redis_version(f->upgrade != NULL ? f->upgrade->level : LEVEL_MIN));
+    report_text(r, "redis_version", INFO_REDIS_VERSION);
     report_text(r, "server_name", "concordkv");
     if (p == NULL) {
         return;

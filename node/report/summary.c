@@ -100,9 +100,7 @@ int summary_decode(struct bytes body, struct summary *out)
     get_text(&r, s.state, sizeof s.state);
     get_text(&r, s.version, sizeof s.version);
     get_text(&r, s.page, sizeof s.page);
-    if (byte_left(&r) > 0) {
-        get_text(&r, s.limit, sizeof s.limit);
-    }
+    get_text(&r, s.limit, sizeof s.limit);
     if (r.failed) {
         return ERR_PROTOCOL;
     }

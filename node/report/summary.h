@@ -6,8 +6,7 @@
  * Layout of the body of WIRE_SUMMARY:
  *   u8 n, n * varint: the numbers of SUMMARY_NUMBERS
  *   u8 n, n * (varint id, varint lag): the members; only a leader sends them
- *   3 * (u8 size, text): state, version, page
- *   u8 size, text: limit; release 0.3 omits it
+ *   4 * (u8 size, text): state, version, page, limit
  *
  * A later release may append numbers, and bytes at the end. A reader ignores
  * what it does not know, and takes missing numbers as 0.

@@ -18,8 +18,7 @@
 #define LIMIT_SUFFIX_LUA " (limit lua: --script-memory-max)"
 #define LIMIT_SUFFIX_TOKENS " (limit tokens: --token-memory-max)"
 #define LIMIT_SUFFIX_CLIENTS " (limit clients: --client-memory-bytes)"
-/* For a limit of release 0.3, which applies until the cluster reaches feature
- * level 4. */
+/* For a write that needs a higher feature level than the cluster has. */
 #define LIMIT_SUFFIX_LEVEL " (limit level: --feature-level-max)"
 /* No option changes these limits. */
 #define LIMIT_SUFFIX_DISK " (limit disk)"

@@ -207,6 +207,7 @@ int service_new(const struct service_options *options, const struct node_io *io,
               &service->admin, &service->gateway_clients.links);
     service_configure(service, options);
     (void)access_set_passwords(s, &(const struct passwords){.first = ""});
+    upgrade_set_limit(s, &(struct upgrade_limit){.level = LEVEL_SERVED});
     operation_init(s);
     features_init(s);
     forward_init(s, settle, features_proposed, blocked_early_added);

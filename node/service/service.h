@@ -65,7 +65,7 @@ void service_refuse_clients(struct service *s, const char *reason);
  * has changed. */
 bool service_set_passwords(struct service *s, const struct passwords *p);
 /* Report the highest feature level that the members allow: whenever it changes,
- * and regularly. The level does not rise before the first call. */
+ * and regularly. Before the first call, the limit is LEVEL_SERVED. */
 void service_set_level_limit(struct service *s, const struct upgrade_limit *l);
 /* Report the state of the members regularly, for the events of Sentinel. */
 struct cluster_facts;

@@ -18,9 +18,6 @@
  *
  * Failure cases:
  * - A recall or its reply is lost: the write waits, and is recalled again.
- * - The feature level is below 4 (a member may run release 0.3): no messages
- *   are sent, so a follower does not know that its leader is busy, and its
- *   writes expire with -UNKNOWN.
  *
  * Thread: the loop. */
 #ifndef NODE_SESSION_BUSY_H

@@ -153,22 +153,15 @@ int forward_propose(struct core *s, uint64_t term, void *payload, uint32_t size)
                : leader_propose(s->leader, term, payload, size);
 }
 
-void *forward_encode_empty(const struct core *s, uint64_t origin, uint64_t id,
-                           uint32_t *size)
-{
-    const struct proposal p = {.kind = PROPOSAL_TRANSACTION,
-                               .level = (uint8_t)core_level(s),
-                               .origin = origin,
-                               .request_id = id};
-
-    return proposal_encode(&p, size);
-}
-
 int forward_propose_empty(struct core *s, uint64_t term, uint64_t origin,
                           uint64_t id)
 {
+    const struct proposal p = {.kind = PROPOSAL_TRANSACTION,
+                               .level = upgrade_write_level(s),
+                               .origin = origin,
+                               .request_id = id};
     uint32_t size;
-    void *empty = forward_encode_empty(s, origin, id, &size);
+    void *empty = proposal_encode(&p, &size);
     int rv = empty != NULL ? forward_propose(s, term, empty, size) : ERR_BUSY;
 
     block_unref(empty);

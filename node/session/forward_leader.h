@@ -62,17 +62,13 @@ static inline uint64_t forward_request_max(uint64_t request_bytes_max)
 /* Whether a refusal is final: the same write would be refused again, but a
  * later one may be accepted. */
 bool forward_is_final(int status);
-/* Encode an empty transaction, which takes the place of a write whose watches
- * the leader cannot confirm. The caller releases the block. NULL: out of
- * memory. */
-void *forward_encode_empty(const struct core *s, uint64_t origin, uint64_t id,
-                           uint32_t *size);
 /* As leader, propose a write like leader_propose, after checking that the
  * cluster's feature level (node/command/level.h) allows it. Errors: those of
  * leader_propose and upgrade_admit. */
 int forward_propose(struct core *s, uint64_t term, void *payload,
                     uint32_t size);
-/* The same for the empty transaction of this origin and id. */
+/* The same for an empty transaction of this origin and id, which takes the
+ * place of a write whose watches the leader cannot confirm. */
 int forward_propose_empty(struct core *s, uint64_t term, uint64_t origin,
                           uint64_t id);
 /* Send the result of an applied entry to the node that forwarded it. */

@@ -7,6 +7,10 @@
  * its term and before any further write. The new level takes effect when that
  * entry is applied.
  *
+ * No member holds the level below LEVEL_SERVED, because no peer without that
+ * level is accepted. So a new or old cluster rises to it also while members are
+ * down. Every write waits until the leader has applied that entry.
+ *
  * Failure cases:
  * - The entry is lost with its leader: the next leader decides again.
  * - The entry is logged twice: the second one changes nothing.
@@ -37,7 +41,7 @@ enum upgrade_reason {
 
 /* The highest level that all members allow. */
 struct upgrade_limit {
-    unsigned level; /* 0: the members are not known */
+    unsigned level; /* at least LEVEL_SERVED */
     /* The member that sets this limit; 0 if the limit is LEVEL_MAX. */
     uint64_t node;
     enum upgrade_reason reason;
@@ -62,11 +66,13 @@ void upgrade_reached(struct core *s, unsigned level);
 void upgrade_set_limit(struct core *s, const struct upgrade_limit *limit);
 /* As leader, propose a higher level if the members allow one. */
 void upgrade_poll(struct core *s);
-/* As leader, check that the cluster has the level that a write needs, before
- * proposing the write. Errors: ERR_VERSION a member holds the level back;
- * ERR_BUSY the level is about to rise or is not known yet, so retry; those of
- * leader_propose. */
+/* As leader, check that the cluster has the level that a write needs, and
+ * LEVEL_SERVED, before proposing the write. Errors: ERR_VERSION a member holds
+ * the level back; ERR_BUSY the level is about to rise or is not known yet, so
+ * retry; those of leader_propose. */
 int upgrade_admit(struct core *s, unsigned level);
+/* The level at which this node encodes a write. */
+uint8_t upgrade_write_level(const struct core *s);
 /* As leader: the level that will be in effect when the next log entry is
  * applied. It includes a raise that is proposed but not applied yet. */
 unsigned upgrade_logged_level(const struct core *s);

@@ -313,7 +313,7 @@ static bool must_wait(const struct snapshots *s, uint64_t first)
             snapshots_now_ms(s) - b->large_used_ms < LARGE_TURN_MS);
 }
 
-/* offset NULL: send a large entry at once, as release 0.3 expects. */
+/* offset NULL: send a large entry at once. */
 static int start_log(struct snapshots *s, uint64_t first,
                      const uint64_t *offset, struct backup_job **out)
 {

@@ -9,7 +9,6 @@
  *
  * A follower whose backlog is long asks for an offer (replay.c). It requests
  * the file whose id is all zeros; the offset is the lowest index that helps it.
- * Release 0.3 answers that it has no such file.
  *
  * While a peer fetches the chain, the next snapshot does not replace it
  * (compaction_must_wait), and the leader retains the log that the peer needs

@@ -98,7 +98,7 @@ bool collection_exists(const struct collection *c);
 uint64_t collection_bytes(const struct collection *c);
 uint64_t collection_element_max(const struct collection *c);
 /* Estimate the memory of the elements, without the head. If with_runs is false,
- * estimate it as release 0.3 stored them, with one item for each element. The
+ * estimate it as below feature level 4, with one item for each element. The
  * result is the same on every node. */
 uint64_t collection_memory(const struct collection *c, bool with_runs);
 /* Copy all elements of `from`, and the state of a stream, to the empty
@@ -120,7 +120,7 @@ bool collection_remove(struct collection *c, struct bytes name);
 
 /* The cursors that a scan returns; see unpacked_scan. */
 enum collection_cursors {
-    CURSORS_32_BIT,   /* 32 bits, exactly those of release 0.5 */
+    CURSORS_32_BIT,   /* 32 bits, as below feature level 6 */
     CURSORS_UNTAGGED, /* 32 bits, but never equal to a 31-bit cursor */
     CURSORS_31_BIT    /* 31 bits; 32-bit cursors are still accepted */
 };

@@ -25,9 +25,9 @@ struct checksum128 store_digest_hash(const struct store_digest *d)
     return sum;
 }
 
-/* Release 0.1 hashed large values differently. Add the difference between an
- * item's old and current hash to d->to_old, so that a hash recorded by that
- * release can be checked. That release had only database 0. */
+/* The old hash differs for large values (store_item_old_hash). Add the
+ * difference between an item's old and current hash to d->to_old, so that a
+ * recorded old hash can be checked. It covers only database 0. */
 static int add_old_hash(struct store_digest *d, const struct store_item *item)
 {
     struct checksum128 old;

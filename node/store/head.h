@@ -28,9 +28,8 @@ enum {
     HEAD_SIZE_MAX = HEAD_SIZE + HEAD_STATE_SIZE
 };
 
-/* The first id of a movable collection. Release 0.3 counts ids up from 1 and
- * never gets this far, and a double still represents the ids after it
- * exactly. */
+/* The first id of a movable collection. Other ids count up from 1 and never get
+ * this far, and a double still represents the ids after it exactly. */
 #define HEAD_MOVABLE_ID (UINT64_C(1) << 52)
 
 static inline bool head_id_is_movable(uint64_t id)

@@ -67,7 +67,8 @@ void store_item_set_id(struct store_item *item, uint64_t id, uint32_t epoch);
  * of n elements differs only by n times the difference of the ids. */
 struct checksum128 item_hash_element(const uint8_t *body, size_t size);
 /* The hash that such an item would have, without a copy of a large value.
- * Unless old is NULL, it gets the hash of release 0.1. Errors: ERR_NOMEM. */
+ * Unless old is NULL, it gets the old hash (store_item_old_hash). Errors:
+ * ERR_NOMEM. */
 int item_hash_record(struct bytes key, struct bytes value, uint8_t type,
                      uint64_t expire_ms, uint64_t revision,
                      struct checksum128 *hash, struct checksum128 *old);

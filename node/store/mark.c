@@ -9,7 +9,7 @@
  * deleted.
  *
  * A cursor is the number of a mark, or its short form: the number without its
- * lowest STORE_MARK_SHIFT bits. Release 0.5 knows only the first form. */
+ * lowest STORE_MARK_SHIFT bits. The short form begins at feature level 6. */
 #include <string.h>
 
 #include "node/store/internal.h"

@@ -1,7 +1,7 @@
 /* Whether a store may have items of the type STORE_REPLY: replies that are
  * stored for retries of a write, and whose bytes the checksum of the data
- * omits. The store's snapshots then need format version 3, because release 0.4
- * computes another hash for such items. Thread: that of the store. */
+ * omits. The store's snapshots then need format version 3, because version 2
+ * hashes all bytes. Thread: that of the store. */
 #ifndef NODE_STORE_REPLIES_H
 #define NODE_STORE_REPLIES_H
 

@@ -98,7 +98,7 @@ uint64_t store_item_revision(const struct store_item *item);  /* 0: none */
 uint64_t store_item_end_ms(const struct store_item *item);
 /* Of key, value, type, expiry and revision. */
 struct checksum128 store_item_hash(const struct store_item *item);
-/* The hash as release 0.1 wrote it into watches and snapshots; it differs for
+/* The old hash, which the earliest watches and snapshots have. It differs for
  * large values, and reads all of them. Errors: ERR_NOMEM. */
 int store_item_old_hash(const struct store_item *item, struct checksum128 *out);
 struct store_item *store_item_ref(struct store_item *item);
@@ -217,13 +217,13 @@ bool store_reclaim(struct store *s, size_t n);
 void store_reclaim_elements(struct store *s, size_t n);
 /* Whether elements of deleted collections wait for that. They count as data. */
 bool store_has_dropped(struct store *s);
-/* Has it ever held a collection, a script or a setting? Releases 0.1 and 0.2
- * cannot load it then. */
+/* Has it ever held a collection, a script or a setting? It no longer fits the
+ * first format of snapshots then. */
 bool store_has_collections(const struct store *s);
 /* Make that true for ever. Errors: ERR_NOMEM. */
 int store_leave_old_format(struct store *s);
-/* Make all collections movable that get the tree form from now on. Release 0.3
- * cannot load those. Errors: ERR_NOMEM. */
+/* Make all collections movable that get the tree form from now on, as feature
+ * level 4 allows. Errors: ERR_NOMEM. */
 int store_begin_movable(struct store *s);
 /* Has a function of collection.h lacked memory since the last call? If it was
  * a change, the store can only be freed. */
@@ -305,7 +305,7 @@ struct store_digest {
     struct checksum128 dbs[STORE_MAPS];
     /* For each map of elements, the sum that the heads record. */
     struct checksum128 heads_sums[STORE_MAPS - STORE_ELEMENTS];
-    struct checksum128 to_old; /* added, it gives the hash of release 0.1 */
+    struct checksum128 to_old; /* added, it gives the old hash */
 };
 /* Errors: ERR_NOMEM. */
 int store_digest_add(struct store_digest *d, unsigned db, struct bytes key,

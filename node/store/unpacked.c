@@ -250,8 +250,8 @@ static bool has_tag(uint64_t cursor)
 }
 
 /* The hash at which a cursor of either form continues. One in 512 cursors of
- * release 0.5 has the tag by chance. Unlike a short cursor, it is the hash of
- * an element, unless that element has been removed since. */
+ * CURSORS_32_BIT has the tag by chance. Unlike a short cursor, it is the hash
+ * of an element, unless that element has been removed since. */
 static uint64_t hash_of_cursor(const struct collection *c, uint64_t cursor)
 {
     return has_tag(cursor) && first_hash_from(c, cursor) != cursor

@@ -31,7 +31,7 @@ struct admission_self {
     bool serves;
     bool leads_alone; /* this node is the leader and the only voter */
     bool halted;    /* this node refuses all other nodes; see its server log */
-    unsigned level; /* the feature level of this node's data */
+    unsigned level; /* the feature level that the other node must support */
 };
 
 /* What this node has recorded about the node that connects. */
@@ -43,8 +43,8 @@ struct admission_known {
     /* Id of the member that has the same peer address as that node; 0: none. */
     uint64_t at_address;
     /* The random id of its data directory that was recorded for that node, if
-     * it is a member from release 0.1 or 0.2. The Raft id of such a member does
-     * not identify the directory (member_id.h). Borrowed; NULL: unknown. */
+     * it has a plain id. Such an id does not identify the directory
+     * (member_id.h). Borrowed; NULL: unknown. */
     const uint8_t *instance;
 };
 

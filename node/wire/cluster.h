@@ -11,14 +11,14 @@ enum { CLUSTER_NAME_MAX = 64 }; /* with NUL */
 /* Stands for the name in the handshake and the identity; never 0. */
 uint64_t cluster_name_hash(const char *name);
 
-/* The id of a cluster that release 0.1 or 0.2 began: XXH3-128 of the cluster
- * name, a zero byte and the first members in order of their ids; low half
- * first, little-endian. */
+/* The id of a cluster that began with plain ids: XXH3-128 of the cluster name,
+ * a zero byte and the first members in order of their ids; low half first,
+ * little-endian. */
 void cluster_id_compute(const char *name, const struct cluster_member *members,
                         unsigned n, uint8_t out[RAFTLOG_CLUSTER_ID_SIZE]);
 
-/* The id of a restored cluster is random, with a fixed end. Up to release 0.8,
- * all its bytes were random. */
+/* The id of a restored cluster is random, with a fixed end. An older one may
+ * lack that end. */
 void cluster_id_mark_restored(uint8_t id[RAFTLOG_CLUSTER_ID_SIZE]);
 bool cluster_id_is_restored(const uint8_t id[RAFTLOG_CLUSTER_ID_SIZE]);
 

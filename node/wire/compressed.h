@@ -7,8 +7,8 @@
  * that first byte. Only the body is compressed, so that frames with different
  * heads can share it. The transport or TCP protects the bytes.
  *
- * A node sends this form only to a peer that supports feature level 7, and to a
- * backup that asks for it. Pure: no I/O. */
+ * A node sends this form to its peers, and to a backup that asks for it. Pure:
+ * no I/O. */
 #ifndef NODE_WIRE_COMPRESSED_H
 #define NODE_WIRE_COMPRESSED_H
 

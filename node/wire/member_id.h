@@ -7,9 +7,8 @@
  * counts it as the old member, while operators keep using the same number.
  * Kafka's voter set does the same with directory ids (KIP-853).
  *
- * Layout: bit 63 set | 31 bits tag | 32 bits number. Directories of releases
- * 0.1 and 0.2 keep a plain id, which is the number alone.
- */
+ * Layout: bit 63 set | 31 bits tag | 32 bits number. A directory from before
+ * tags keeps its plain id, which is the number alone. */
 #ifndef NODE_WIRE_MEMBER_ID_H
 #define NODE_WIRE_MEMBER_ID_H
 
@@ -69,9 +68,8 @@ static inline bool member_has_number(uint64_t id, uint64_t number)
                       : member_id_make(number, member_tag(id)));
 }
 
-/* Whether release 0.2 may have given this id to a replacement of the node with
- * that number. It added 100 for each replacement: node 2 became 102, then
- * 202. */
+/* Whether this plain id may be that of a replacement of the node with that
+ * number. Each replacement added 100: node 2 became 102, then 202. */
 static inline bool member_succeeds(uint64_t id, uint64_t number)
 {
     return member_id_is_plain(id) && id > number && (id - number) % 100 == 0;

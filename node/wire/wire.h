@@ -56,15 +56,13 @@ enum wire_type {
     WIRE_MEMORY_MAX = 25,    /* --memory-max of the sender */
     WIRE_STATE_HASH = 26,    /* asks for the hashes at these indexes */
     WIRE_STATE_HASH_RESULT = 27,
-    WIRE_HEALTH = 28,  /* node/replica/health.h; since version 3 */
-    WIRE_SUMMARY = 29, /* node/report/summary.h; since version 3 */
+    WIRE_HEALTH = 28,  /* node/replica/health.h */
+    WIRE_SUMMARY = 29, /* node/report/summary.h */
     /* As READ_INDEX_RESULT, but its index is only persisted on the leader:
-     * node/replica/early_commit.h; since version 3 */
+     * node/replica/early_commit.h */
     WIRE_PERSISTED = 30,
-    WIRE_PULSE = 31, /* node/replica/pulse.h; since version 3 */
+    WIRE_PULSE = 31, /* node/replica/pulse.h */
     WIRE_PULSE_RESULT = 32,
-    /* Since version 4. They are sent only from LEVEL_4 on, when no member can
-     * have version 3. */
     WIRE_BUSY = 33,          /* from the leader: node/session/busy.h */
     WIRE_RECALL = 34,        /* to the leader: drop a write that still waits */
     WIRE_RECALL_RESULT = 35, /* only if it was dropped */
@@ -72,18 +70,16 @@ enum wire_type {
     WIRE_KILL_RESULT = 37,
     WIRE_NOTE = 38,    /* about clients: node/client/peers.h */
     WIRE_RECEIPT = 39, /* to the leader: node/leader/receipts.h */
-    /* Only to a peer that supports LEVEL_5: node/replica/cluster_time.h */
-    WIRE_CLOCK = 40,
+    WIRE_CLOCK = 40,   /* node/replica/cluster_time.h */
     WIRE_CLOCK_RESULT = 41,
-    /* From LEVEL_7 on: FORWARD for a stored user; node/leader/users.h */
+    /* FORWARD for a stored user; node/leader/users.h */
     WIRE_FORWARD_AS_USER = 42,
-    /* Only to a peer that supports LEVEL_7. */
     WIRE_PROBE = 43, /* node/replica/probe.h; body: padding */
     WIRE_PROBE_RESULT = 44,
     WIRE_FITNESS = 45,  /* node/replica/diagnosis.h; body: the links */
     WIRE_HANDOVER = 46, /* from the leader: replica/leader_changes.h */
-    /* Only to a peer of release 0.8 or later: FORWARD for a transaction whose
-     * watches the leader must check; node/leader/touched.h */
+    /* FORWARD for a transaction whose watches the leader must check;
+     * node/leader/touched.h */
     WIRE_FORWARD_WATCHED = 47,
     WIRE_TYPE_MAX = 47
 };

@@ -158,7 +158,7 @@ class Advice(unittest.TestCase):
         for node in self.c.nodes:
             node.kill()
         survivor.start()
-        until(lambda: survivor.info()['feature_level_held_by'] != '0', 'a level is held')
+        until(lambda: survivor.info()['feature_level'] == '3', 'its log is not applied yet')
         self.assertNotIn('feature level', self.c.ctl.run('status', code=5).stderr)
 
     def test_halted_node_is_emptied_and_replaced(self):

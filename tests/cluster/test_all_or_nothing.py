@@ -171,38 +171,4 @@ class SmallVoter(Case):
         self.assert_refused('reply', lambda: self.transaction(*DRAIN))
 
 
-class BelowLevel4(Case):
-    options = '--feature-level-max', 3
-
-    def check_commands_of_level_4(self):
-        """No form of them is logged, but reads work."""
-        self.pipeline(['ZADD', 'z', 0, 'm'])
-        rank = 'ZRANK', 'z', 'm', 'WITHSCORE'
-        for reply in (*self.pipeline(['PFADD', 'h'], ['ONCE', 't', 'GEOADD', 'z', 1, 1, 'm'],
-                                     ['SORT', 'z', 'ALPHA', 'STORE', 'd']),
-                      *(self.transaction(['INCR', 'n'], read)
-                        for read in (rank, ['PFCOUNT', 'h'], ['MEMORY', 'HELP']))):
-            self.assertRegex(str(reply), '^ERR .*feature level')
-        for call in "'pfadd', 'h'", "'sort', 'z', 'alpha', 'store', 'd'":
-            script = f"redis.call('incr', 'n') redis.pcall({call})"
-            self.assert_refused('level', lambda: self.pipeline(['EVAL', script, 0])[0])
-        self.assertEqual(self.c.call('EXISTS', 'h', 'd', 'n'), 0)
-        self.assertEqual(self.c.call('SORT', 'z', 'ALPHA'), ['m'])
-        script = "return redis.call('incr', 'n') + #redis.call('sort', 'z', 'alpha')"
-        self.assertEqual(self.c.call('EVAL', script, 0), 2)
-        self.assertEqual(self.transaction(['PFCOUNT', 'h'], rank)[0], 0)
-
-    def test_limits_of_the_level_refuse_until_it_rises(self):
-        self.fill_queue()
-        self.assert_refused('level', lambda: self.transaction(*DRAIN))
-        script = "redis.call('sadd', 's', ('x'):rep(9e6))"  # which release 0.3 cannot hold
-        self.assert_refused('level', lambda: self.pipeline(['EVAL', script, 0])[0])
-        self.check_commands_of_level_4()
-        for node in self.cluster.nodes:
-            node.call('CONFIG', 'SET', 'feature-level-max', 4)
-        self.follower.until_logged('feature_level_reached')
-        self.assertEqual(len(self.transaction(*DRAIN)[0]), 3400)
-        self.assertEqual(self.c.call('PFADD', 'h'), 1)
-
-
 unittest.main()

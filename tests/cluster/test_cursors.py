@@ -3,7 +3,7 @@
 Arguments: concordctl concordkv."""
 import unittest
 
-from testbed import Cluster, Connection, Refusal, take_programs, until
+from testbed import Cluster, Connection, Refusal, take_programs
 
 CTL, PROGRAM = take_programs()
 NAMES = sorted(f'name{i}' for i in range(5000))
@@ -11,7 +11,7 @@ NAMES = sorted(f'name{i}' for i in range(5000))
 
 class Cursors(unittest.TestCase):
     def setUp(self):
-        cluster = self.enterContext(Cluster(CTL, PROGRAM, 1, '--feature-level-max', 5)).start()
+        cluster = self.enterContext(Cluster(CTL, PROGRAM, 1)).start()
         self.node = cluster.nodes[0]
         self.c = self.enterContext(Connection(self.node.port))
         self.c.call('SADD', NAMES[0], *NAMES)
@@ -26,34 +26,9 @@ class Cursors(unittest.TestCase):
         self.assertTrue(sorted(name for page in pages.values() for name in page) == NAMES)
         return pages
 
-    def test_cursors_become_short_and_earlier_ones_stay_valid(self):
-        bits = {('SCAN',): 46, ('SSCAN', NAMES[0]): 31}
-        earlier = {command: self.pages(*command) for command in bits}
-        self.c.call('CONFIG', 'SET', 'feature-level-max', 0)
-        until(lambda: int(self.node.info()['feature_level']) >= 6)
-        for command, pages in earlier.items():
-            self.assertGreater(max(pages).bit_length(), bits[command])
-            self.assertLessEqual(max(self.pages(*command)).bit_length(), bits[command])
-            for cursor, page in pages.items():
-                self.assertEqual(self.c.call(*command, cursor, 'COUNT', 1)[1][0], page[0])
-
-    def test_earlier_cursor_that_looks_short_skips_nothing(self):
-        for start in range(0, 200000, 50000):
-            self.c.call('SADD', 'large', *range(start, start + 50000))
-        tagged = self.c.call('EVAL', """local found = {}
-            for from = 1, 2^31, 2^15 do
-                local cursor = redis.call('SSCAN', 'large', from, 'COUNT', 1)[1]
-                if cursor % 256 == 0xa5 then table.insert(found, cursor) end
-            end
-            return found""", 0)
-        self.assertGreater(len(tagged), 100)
-
-        def first_names():
-            return [self.c.call('SSCAN', 'large', cursor, 'COUNT', 1)[1][0] for cursor in tagged]
-        earlier = first_names()
-        self.c.call('CONFIG', 'SET', 'feature-level-max', 0)
-        until(lambda: int(self.node.info()['feature_level']) >= 6)
-        self.assertEqual(first_names(), earlier)
+    def test_cursors_are_short(self):
+        for command, bits in (('SCAN',), 46), (('SSCAN', NAMES[0]), 31):
+            self.assertLessEqual(max(self.pages(*command)).bit_length(), bits)
 
     def test_cursor_that_is_lost_again_is_refused_again(self):
         cursor, page = self.c.call('SCAN', 0)

@@ -67,7 +67,6 @@ class Doctor(unittest.TestCase):
                 (node.secrets / name).symlink_to(c.dir / name)
             node.options += [
                 '--initial-cluster', member_list(c.nodes), '--election-timeout-ms', '1s',
-                '--feature-level-max', 4,
                 *(word for name in SECRETS for word in (SECRETS[name], node.secrets / name))]
         c.ctl = Ctl(CTL, '--timeout', WAIT_S, '--cacert', c.dir / 'ca.crt',
                     '--password-file', c.dir / 'password', at=c.nodes)
@@ -76,13 +75,11 @@ class Doctor(unittest.TestCase):
     def test_each_mistake_is_found_and_its_advice_works(self):
         c = self.start_secured()
         password = (c.dir / 'password').read_text().strip()
-        self.expect(level='--feature-level-max', logins='ACL SETUSER', backup='--follow',
-                    join='restart with it')
+        self.expect(logins='ACL SETUSER', backup='--follow', join='restart with it')
         for node in c.nodes:
             node.stop()
             node.options += ['--join', ','.join(other.peer for other in c.nodes)]
         c.start()
-        c.ctl('config set feature-level-max 0')
         c.ctl('exec -- ACL SETUSER shop on nopass ~* +@all -@dangerous +info')
         backup = self.enterContext(c.ctl.start('backup --follow --every 1s', c.dir / 'backup'))
         self.addCleanup(backup.kill)
@@ -136,7 +133,6 @@ class Doctor(unittest.TestCase):
         self.expect()
 
         follower.stop()
-        follower.options += ['--feature-level-max', 0]
         follower.start('--advertise-peer', f'127.0.0.9:{follower.peer_port}')
         self.expect(address=f'--advertise-peer {follower.peer}')
         follower.stop()

@@ -340,15 +340,6 @@ class Failovers(unittest.TestCase):
                 until(lambda: old.info()['raft_role'] == 'halted')
                 self.assertEqual(c.call('INCR', 'k'), 2)
 
-    def test_gateway_below_level_4_reports_it_and_waits(self) -> None:
-        with running(1, '--feature-level-max', 3) as cluster:
-            gateway = Gateway(cluster)
-            until(lambda: gateway.page('/readyz')[2].startswith('old_level'), 'it reports it')
-            with Connection(gateway.port) as c:
-                c.send(['INCR', 'k'])
-                cluster.nodes[0].call('CONFIG', 'SET', 'feature-level-max', 0)
-                self.assertEqual(c.receive(), 1)
-
 
 class OneNode(unittest.TestCase):
     def setUp(self) -> None:

@@ -1,14 +1,18 @@
-/* A node refuses to start on data whose feature level it does not support. */
+/* A node refuses to start on data whose feature level it does not support,
+ * and refuses a peer that lacks LEVEL_SERVED. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
+#include <unistd.h>
 
 #include <cmocka.h>
 
 #include "node/command/level.h"
 #include "node/snapshots/restore.h"
+#include "node/wire/cluster.h"
+#include "node/wire/handshake.h"
 #include "raftlog/identity.h"
 #include "tests/lib/cluster.h"
 
@@ -133,12 +137,46 @@ static void test_level_of_a_later_release_on_a_member_is_rejected(void **state)
     expect_refusal(3);
 }
 
+/* Without a majority the member applies no entry, so it is at LEVEL_MIN. */
+static void test_level_of_an_old_peer_is_rejected(void **state)
+{
+    const struct hello hello = {.from = {.id = 2,
+                                         .name = cluster_name_hash("concordkv"),
+                                         .levels = {LEVEL_6, LEVEL_6}},
+                                .to = 1};
+    uint8_t bytes[HANDSHAKE_MAX + 1];
+    size_t size = hello_encode(&hello, bytes);
+    struct welcome welcome;
+    struct err_info info;
+    struct cluster c;
+    int fd;
+    (void)state;
+
+    cluster_open(&c, &(struct cluster_options){.n_nodes = 3});
+    cluster_start(&c);
+    cluster_kill_all(&c);
+    cluster_node_start(&c, 0);
+    cluster_wait_info(&c, 0, "feature_level", LEVEL_MIN);
+    assert_int_equal(cluster_info_u64(&c, 0, "feature_level"), LEVEL_MIN);
+    fd = cluster_socket(c.nodes[0].peer_port);
+    assert_int_equal(write(fd, bytes, size), size);
+    size = (size_t)cluster_read_all(fd, (char *)bytes, sizeof bytes);
+    assert_in_range(size, 1, HANDSHAKE_MAX);
+    assert_int_equal(welcome_decode(bytes, size, &welcome, &size, &info), 0);
+    assert_int_equal(welcome.reason, HANDSHAKE_VERSION);
+    assert_string_equal(welcome.text,
+                        "node 2 supports feature level 6, but the cluster "
+                        "needs level 7; upgrade that node");
+    cluster_close(&c);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_level_of_this_release_in_a_snapshot_succeeds),
         cmocka_unit_test(test_level_of_a_later_release_is_rejected),
         cmocka_unit_test(test_level_of_a_later_release_on_a_member_is_rejected),
+        cmocka_unit_test(test_level_of_an_old_peer_is_rejected),
     };
     return cmocka_run_group_tests_name("later_release", tests, NULL, NULL);
 }

@@ -1,23 +1,19 @@
 #!/usr/bin/env python3
-"""The feature level with real nodes: new and restored clusters, the cap, and members that are
-down. scripts/upgrade-check has the cases with an older release.
+"""The feature level of new clusters, and what it brings. tests/releases/test_data.py starts
+clusters of each lower level, and scripts/upgrade-check has the cases with the last release.
 Arguments: concordctl concordkv."""
 import unittest
 
-from testbed import Cluster, Connection, Ctl, Gateway, Node, Refusal, take_programs, until
+from testbed import Cluster, Connection, Ctl, Gateway, Node, take_programs, until
 
 CTL, PROGRAM = take_programs()
-CAP = '--feature-level-max', 3
+CAP = '--feature-level-max', 3  # which means 7
 RISEN = '7', '0', 'none'
 
 
 def level(node):
     info = node.info('replication')
     return tuple(info['feature_level' + end] for end in ('', '_held_by', '_held_reason'))
-
-
-def until_level(nodes, expected):
-    until(lambda: all(level(node) == expected for node in nodes), f'the level is {expected}')
 
 
 def first_write(node):
@@ -30,7 +26,7 @@ def first_write(node):
 class Level(unittest.TestCase):
     def test_level_of_a_new_cluster_precedes_its_first_write(self):
         for n in 1, 3:
-            with self.subTest(nodes=n), Cluster(CTL, PROGRAM, n) as c:
+            with self.subTest(nodes=n), Cluster(CTL, PROGRAM, n, *CAP) as c:
                 for node in c.nodes:
                     node.start()
                 self.assertEqual(first_write(c.nodes[0]), RISEN)
@@ -38,13 +34,13 @@ class Level(unittest.TestCase):
                 log = Ctl(CTL)('inspect log', c.nodes[0].dir, '--entries')
                 self.assertLess(log.index('raise the feature level to 7'), log.index('"first"'))
 
-    def test_level_6_reports_redis_7_4_and_has_its_options(self):
+    def test_node_reports_redis_7_4_and_has_its_options(self):
         def versions():
             return {c.call('HELLO')[3], node.info()['redis_version'],
                     *(c.call(name, 'return redis.REDIS_VERSION', 0)
                       for name in ('EVAL', 'EVAL_RO'))}
 
-        cluster = self.enterContext(Cluster(CTL, PROGRAM, 1, '--feature-level-max', 5)).start()
+        cluster = self.enterContext(Cluster(CTL, PROGRAM, 1)).start()
         node = cluster.nodes[0]
         c = self.enterContext(Connection(Gateway(cluster).port))
         c.call('HSET', 'h', 'novalues', 1)
@@ -53,11 +49,6 @@ class Level(unittest.TestCase):
         c.call('XDEL', 's', 3)
         replies = {'HSCAN h 0 NOVALUES COUNT 5': ['0', ['novalues']],
                    'XREAD COUNT 5 BLOCK 0 STREAMS s none + +': [['s', [['2-0', ['f', '2']]]]]}
-        self.assertEqual(versions(), {'7.2.4'})
-        for line in replies:
-            self.assertRaises(Refusal, c.call, *line.split())
-        node.call('CONFIG', 'SET', 'feature-level-max', 0)
-        until_level([node], RISEN)
         self.assertEqual(versions(), {'7.4.0'})
         for line, reply in replies.items():
             self.assertEqual(c.call(*line.split()), reply)
@@ -69,49 +60,7 @@ class Level(unittest.TestCase):
         node.call('XADD', 'none', 1, 'f', 1)
         self.assertEqual(c.receive(), [['none', [['1-0', ['f', '1']]]]])
 
-    def test_level_with_a_capped_follower_rises_after_config_set(self):
-        with Cluster(CTL, PROGRAM) as c:
-            capped = c.nodes[2]
-            capped.options += CAP
-            c.start().ctl('leader transfer 1')
-            until_level(c.nodes, ('3', '3', 'capped'))
-            self.assertIn('node 3 holds the feature level at 3 (capped)',
-                          c.ctl.run('status').stderr)
-            self.assertIn('\nconcordkv_feature_level_held_by 3\n', c.nodes[0].page('/metrics')[2])
-            capped.call('CONFIG', 'SET', 'feature-level-max', 0)
-            until_level(c.nodes, RISEN)
-            self.assertNotIn('feature level', c.ctl.run('status').stderr)
-
-    def test_level_with_a_member_that_is_down_rises_after_its_removal(self):
-        with Cluster(CTL, PROGRAM, 3, *CAP) as c:
-            *others, lost = c.start().nodes
-            lost.kill()
-            until_level(others, ('3', '1', 'capped'))
-            c.ctl('config set feature-level-max 0', at=others)
-            until_level(others, ('3', '3', 'not_connected'))
-            self.assertEqual(first_write(others[0])[0], '3')
-            c.ctl('member remove 3', at=others)
-            until_level(others, RISEN)
-
-    def test_level_in_a_snapshot_survives_a_restart_with_a_cap(self):
-        with Cluster(CTL, PROGRAM, 1) as c:
-            node, = c.start().nodes
-            first_write(node)
-            c.ctl('compact')
-            node.stop()
-            self.assertEqual(first_write(node.start(*CAP)), RISEN)
-
-    def test_level_of_a_restored_cluster_rises_unless_it_is_capped(self):
-        with Cluster(CTL, PROGRAM, 1, *CAP) as c:
-            first_write(c.start().nodes[0])
-            c.ctl('backup', c.dir / 'backup')
-            for options, expected in ((), RISEN), (CAP, ('3', '1', 'capped')):
-                with Node(PROGRAM, c.dir, 1, *options, label=expected[2]) as node:
-                    Ctl(CTL)('restore', c.dir / 'backup', '--data-dir', node.dir, '--cluster-name',
-                             'concordkv', '--initial-cluster', f'1={node.peer}')
-                    self.assertEqual(first_write(node.start()), expected)
-
-    def test_replies_of_a_gateway_give_one_hash_at_both_levels(self):
+    def test_replies_of_a_gateway_give_one_hash(self):
         def transact(n):
             client.send(['MULTI'], ['INCR', 'n'], ['MEMORY', 'STATS'], ['MEMORY', 'USAGE', 'list'],
                         ['RANDOMKEY'], ['TIME'], ['PUBLISH', 'news', n], ['EXEC'])
@@ -132,23 +81,17 @@ class Level(unittest.TestCase):
             c.start()
             return versions
 
-        with Cluster(CTL, PROGRAM, 3, '--feature-level-max', 4) as c:
+        with Cluster(CTL, PROGRAM) as c:
             with Connection(Gateway(c.start()).port) as client:
                 client.call('MSET', *range(6000))
                 client.call('DEL', *range(0, 6000, 4))
                 client.call('RPUSH', 'list', *range(1000))
-                self.assertEqual(reload_follower(), {2})
                 transact(1)
-                until(agree, 'all nodes have one hash')
-                c.ctl('config set feature-level-max 0', at=c.nodes)
-                transact(2)
-                until_level(c.nodes, RISEN)
-                transact(3)
                 self.assertIn(3, reload_follower())
-                transact(4)
+                transact(2)
                 until(agree, 'all nodes have one hash')
 
-    def test_collections_of_both_levels_survive_moves_kills_and_a_restore(self):
+    def test_collections_survive_moves_kills_and_a_restore(self):
         elements = [str(n) for n in range(1000)]
 
         def assert_moved(node):
@@ -159,13 +102,11 @@ class Level(unittest.TestCase):
                     self.assertEqual(client.call('KEYS', '*'), [key])
                     self.assertEqual(client.call('LRANGE', key, 0, -1), elements)
 
-        with Cluster(CTL, PROGRAM, 1, *CAP) as c:
+        with Cluster(CTL, PROGRAM, 1) as c:
             node, = c.start().nodes
             first_write(node)
             node.call('RPUSH', 'old', *elements)
             c.ctl('compact')
-            node.call('CONFIG', 'SET', 'feature-level-max', 0)
-            until_level([node], RISEN)
             node.call('COPY', 'old', 'new')
             node.call('COPY', 'new', 'late')
             c.ctl('compact')

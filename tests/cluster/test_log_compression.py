@@ -29,16 +29,14 @@ def until_compressed(node):
 
 
 class LogCompression(unittest.TestCase):
-    def test_log_is_plain_with_a_cap_or_without_compression(self):
-        for option in ('--feature-level-max', 6), ('--compression', 'no'):
-            with self.subTest(option), Cluster(CTL, PROGRAM, 1, *option) as c:
-                node, = c.start().nodes
-                write(node, range(30))
-                self.assertGreater(len([*node.dir.glob('log/*.seg')]), 2)
-                self.assertEqual(versions(node), {2})
-                node.call('CONFIG', 'SET', 'feature-level-max', 0)
-                node.call('CONFIG', 'SET', 'compression', 'auto')
-                until_compressed(node)
+    def test_log_is_plain_without_compression(self):
+        with Cluster(CTL, PROGRAM, 1, '--compression', 'no') as c:
+            node, = c.start().nodes
+            write(node, range(30))
+            self.assertGreater(len([*node.dir.glob('log/*.seg')]), 2)
+            self.assertEqual(versions(node), {2})
+            node.call('CONFIG', 'SET', 'compression', 'auto')
+            until_compressed(node)
 
     def test_compressed_log_serves_restarts_followers_and_tools(self):
         with Cluster(CTL, PROGRAM) as c:

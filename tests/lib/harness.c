@@ -22,6 +22,11 @@ static uint64_t io_clock(void *ctx)
     return s->clock_ms;
 }
 
+static uint64_t io_boot_us(void *ctx)
+{
+    return io_now(ctx) * 1000;
+}
+
 static uint64_t io_random(void *ctx)
 {
     struct harness *s = ctx;
@@ -56,6 +61,10 @@ static bool io_send(void *ctx, uint64_t to, const struct wire_frame *f)
         0) {
         fprintf(stderr, "own frame refused: %s\n", info.message);
         abort();
+    }
+    if (sent->m.type == WIRE_CLOCK && !s->plays_clocks) {
+        block_unref(block);
+        return true;
     }
     s->n_sent++;
     return true;
@@ -157,6 +166,7 @@ static void open_replica(struct harness *s)
     struct node_io io = {.ctx = s,
                          .now_ms = io_now,
                          .clock_ms = io_clock,
+                         .boot_us = io_boot_us,
                          .random = io_random,
                          .send = io_send,
                          .queued_bytes = io_queued,
@@ -261,8 +271,24 @@ void harness_run_jobs(struct harness *s)
     }
 }
 
+static void report_clocks(struct harness *s)
+{
+    struct wire_message m = harness_message(WIRE_CLOCK_RESULT);
+
+    m.as.clock.asked_ms = s->now_ms;
+    m.as.clock.wall_ms = s->clock_ms;
+    for (unsigned i = 0; i < CLUSTER_MEMBERS_MAX && !s->plays_clocks; i++) {
+        if (s->r->peers[i].connected) {
+            m.from = s->r->peers[i].id;
+            s->r->peers[i].time.until_ms = 0; /* the clock may have stepped */
+            cluster_time_received(s->r, &m);
+        }
+    }
+}
+
 void harness_iterate(struct harness *s)
 {
+    report_clocks(s);
     if (replica_deadline_ms(s->r) <= s->now_ms) {
         replica_timer(s->r);
     }

@@ -30,6 +30,12 @@ struct harness {
     struct temp_dir dir;
     uint64_t now_ms;
     uint64_t clock_ms;
+    /* The test answers WIRE_CLOCK. Otherwise all peers have clock_ms, and the
+     * questions are not collected. */
+    bool plays_clocks;
+    /* The test reports when a peer has loaded its data. Otherwise it has once
+     * it acknowledges entries. */
+    bool plays_loads;
     uint64_t random;
     struct harness_sent sent[HARNESS_SENT_MAX];
     size_t n_sent;

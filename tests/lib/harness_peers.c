@@ -117,6 +117,10 @@ void harness_append(struct harness *s, uint64_t from, uint64_t term,
 void harness_ack(struct harness *s, uint64_t from, uint64_t term,
                  uint64_t index)
 {
+    struct replica_peer *peer = replica_find_peer(s->r, from);
+    if (peer != NULL && !s->plays_loads) {
+        health_set_loaded(peer, true);
+    }
     harness_reject(s, from, term, 0, index);
 }
 

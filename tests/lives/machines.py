@@ -19,7 +19,9 @@ class Programs:
         text = subprocess.run([self.server, '--help'], capture_output=True, text=True,
                               timeout=WAIT_S, check=True).stdout
         self.is_old = '--join' not in text  # release 0.2, which has other procedures
-        self.can_mix = '--feature-level-max' in text  # since release 0.4
+        version = subprocess.run([self.server, '--version'], capture_output=True, text=True,
+                                 timeout=WAIT_S, check=True).stdout.split()[1]
+        self.can_mix = [int(n) for n in version.split('.')[:2]] >= [1, 1]
 
 
 class Machine(Node):

@@ -52,11 +52,7 @@ struct sim_options {
     bool trace;         /* print what happens to `out` */
     FILE *out;
     unsigned election_timeout_ms, election_timeout_min_ms;
-    bool raises_level;      /* to LEVEL_MAX; in a life, the daemons do that */
-    bool holds_level;       /* at LEVEL_4, until the faults end */
     bool keeps_sick_leader; /* --replace-sick-leader no */
-    unsigned level_6_node;  /* must get no probes and reports; 0: none */
-    unsigned old_node;      /* must get no pulses and offers; 0: none */
     uint64_t segment_bytes, cache_bytes;
     uint64_t snapshot_log_bytes, snapshot_entries, trailing_entries;
     bool bounds_trailing;
@@ -565,6 +561,7 @@ struct sim {
     struct sim_net net;
     struct sim_node nodes[SIM_NODES_MAX + 1]; /* from 1 */
     struct sim_check check;
+    bool has_served_level; /* a node has applied level 7 */
     struct sim_client clients[SIM_CLIENTS_MAX];
     unsigned n_clients;
     struct sim_random client_random;

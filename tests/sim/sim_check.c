@@ -328,13 +328,6 @@ void sim_check_sent(struct sim_node *n, unsigned to,
     bool durable = false; /* the term must be on disk before it leaves */
 
     cover_sent(frame, type, term);
-    if ((to == n->sim->options.old_node &&
-         (type == WIRE_PERSISTED || type == WIRE_PULSE ||
-          type >= WIRE_CLOCK)) ||
-        (to == n->sim->options.level_6_node && type > WIRE_CLOCK_RESULT)) {
-        sim_fail(n->sim, "node %u sends type %d to an old node", n->id,
-                 (int)type);
-    }
     if (type == WIRE_APPEND_ENTRIES) {
         durable = true;
         check_leader(n, term);
@@ -546,17 +539,16 @@ void sim_check_snapshot_installed(struct sim_node *n, uint64_t index,
 
 /* ---- after each event ---- */
 
-/* Release 0.6 must be able to open the log until the level is 7. */
 static void check_compression(struct sim_node *n)
 {
     const struct raftlog *log = replica_inspect(n->replica).log;
     const struct frame_write *w = &log->commit.frame;
 
+    n->sim->has_served_level |= service_level(n->service) >= LEVEL_7;
     if (!log->active->may_compress) {
         return;
     }
-    if (!n->sim->options.lives &&
-        (!n->sim->options.raises_level || n->sim->options.holds_level)) {
+    if (!n->sim->has_served_level) {
         sim_fail(n->sim, "node %u compresses its log below level 7", n->id);
     }
     if (!log->segments->may_compress) {
@@ -839,14 +831,9 @@ static bool is_verified(struct replica *r)
     return status.verified_index > 0;
 }
 
-/* Only the daemon of a life reports the levels of the members. */
 static void check_level(struct sim_node *n)
 {
-    unsigned level = n->sim->options.lives || n->sim->options.raises_level
-                         ? LEVEL_MAX
-                         : LEVEL_MIN;
-
-    if (service_level(n->service) != level) {
+    if (service_level(n->service) != LEVEL_MAX) {
         sim_fail(n->sim, "node %u ends with feature level %u", n->id,
                  service_level(n->service));
     }

@@ -450,8 +450,6 @@ void sim_collection_applied(struct sim_node *n, const struct proposal *p,
     }
     note_versions(sim);
     check_early_replies(sim);
-    sim->collections.level =
-        level_get(machine_store(replica_machine(n->replica)));
     cover_forms(sim, machine_store(replica_machine(n->replica)), p == NULL);
 }
 
@@ -505,7 +503,6 @@ void sim_collections_restart(struct sim *sim, struct store *store)
     }
     buffer_close(&reply);
     sim->collections.was_reset = true;
-    sim->collections.level = level_get(store);
     buffer_clear(&sim->collections.early_replies);
     note_versions(sim);
 }

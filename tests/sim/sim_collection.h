@@ -20,7 +20,6 @@ struct sim_collections {
     /* The commands that were drawn last: a line each, words after spaces. */
     struct buffer drawn;
     bool is_tree[MODEL_KEYS]; /* for coverage */
-    unsigned level;           /* the feature level after the last entry */
     bool was_reset;           /* lost writes may be applied again */
     int64_t n_values;
     uint64_t n_checked; /* replies to clients */

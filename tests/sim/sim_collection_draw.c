@@ -94,8 +94,7 @@ static void put_part(struct sim *sim, unsigned key, char letter)
 
 /* What follows a '|' is repeated # times; a whole command becomes a
  * transaction. */
-static const char *draw_form(struct sim_random *random, unsigned key,
-                             unsigned level)
+static const char *draw_form(struct sim_random *random, unsigned key)
 {
     static const char *const expiring[] = {
         "HSETEX k PX t FIELDS 3 n v n v n v", "|HSETEX k PX t FIELDS 1 n v\n",
@@ -125,8 +124,7 @@ static const char *draw_form(struct sim_random *random, unsigned key,
     if (sim_random_chance(random, 180)) {
         return any[sim_random_below(random, sizeof any / sizeof any[0])];
     }
-    if (model_key_type(key) == STORE_HASH && level >= LEVEL_5 &&
-        sim_random_chance(random, 500)) {
+    if (model_key_type(key) == STORE_HASH && sim_random_chance(random, 500)) {
         return expiring[sim_random_below(random, 4)];
     }
     do {
@@ -137,8 +135,7 @@ static const char *draw_form(struct sim_random *random, unsigned key,
 
 static void put_form(struct sim *sim, unsigned key)
 {
-    const char *form =
-        draw_form(&sim->client_random, key, sim->collections.level);
+    const char *form = draw_form(&sim->client_random, key);
     const char *repeated = strchr(form, '|');
     uint64_t n = repeated != NULL ? draw_count(&sim->client_random) : 0;
 

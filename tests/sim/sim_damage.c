@@ -30,7 +30,7 @@ void sim_damage_options(struct sim_options *o)
 
     sim_options_init(o, drawn.seed);
     o->n_nodes = o->n_members = o->seed % 4 == 0 ? 1 : o->seed % 9 ? 3 : 5;
-    o->raises_level = o->term_reads = true;
+    o->term_reads = true;
     o->flush_late = drawn.flush_late;
     o->start_load_ms = drawn.start_load_ms;
     o->segment_bytes = o->seed % 3 ? drawn.segment_bytes : 1024 * 1024;

@@ -97,7 +97,7 @@ void sim_gateway_finish(struct sim *sim);
 void sim_gateway_node_down(struct sim_node *n);
 void sim_gateway_close(struct sim *sim);
 /* An injected fault has taken this much from the life of the session: a
- * suspend, or a slow clock below feature level 6. */
+ * suspend. */
 void sim_gateway_note_lag(struct sim *sim, int64_t lag_ms);
 
 /* Whether the process exists and is not frozen. Only then may it get input. */

@@ -302,10 +302,6 @@ static void await_onset(struct liveness *l)
 
 static enum lasting draw_lasting(struct liveness *l, const struct sim_node *n)
 {
-    /* The voters cannot compare their health with a node of an old release. */
-    if (l->sim->options.old_node != 0) {
-        return (enum lasting)sim_random_below(&l->random, LASTING_LINKS);
-    }
     if (n == sim_leader(l->sim) && has_fetched(l->sim, 0) &&
         sim_random_chance(&l->random, 500)) {
         return LASTING_FROZEN; /* its connections stay open */

@@ -11,7 +11,6 @@
  * can hit between any two operations of a blocking function. Events of an
  * earlier lifetime are recognized by its number. */
 #include "tests/sim/sim.h"
-#include "node/replica/dialect.h"
 #include "tests/sim/sim_daemon.h"
 #include "tests/sim/sim_node_private.h"
 
@@ -577,13 +576,6 @@ static void flush(struct sim_node *n)
 
 static void report_peer(struct sim_node *n, unsigned id, bool connected)
 {
-    unsigned old = n->sim->options.old_node;
-    unsigned six = n->sim->options.level_6_node;
-
-    if (connected && id != old && n->id != old) {
-        replica_peer_supports(n->replica, id,
-                              id == six || n->id == six ? LEVEL_6 : LEVEL_MAX);
-    }
     n->clock_heard_ms[id] = 0;
     replica_peer(n->replica, id, connected);
 }
@@ -645,23 +637,11 @@ static void count_timer(struct sim_node *n)
 /* As the daemon does. Without it, a node gets no pulses and offers. */
 static void send_health(struct sim_node *n, uint64_t now)
 {
-    if (n->id == n->sim->options.old_node ||
-        now < n->health_ms + n->sim->options.health_ms) {
+    if (now < n->health_ms + n->sim->options.health_ms) {
         return;
     }
     n->health_ms = now;
-    if (n->sim->options.raises_level) {
-        struct upgrade_limit limit = {
-            .level = n->sim->options.holds_level ? LEVEL_4 : LEVEL_MAX};
-
-        service_set_level_limit(n->service, &limit);
-    }
     for (unsigned id = 1; id <= n->sim->options.n_nodes; id++) {
-        if (id != n->id && id != n->sim->options.old_node &&
-            id != n->sim->options.level_6_node) {
-            dialect_learn(n->replica, replica_member_id(n->replica, id),
-                          CONCORDKV_VERSION);
-        }
         if (id != n->id) {
             replica_send_health(n->replica, replica_member_id(n->replica, id),
                                 true);

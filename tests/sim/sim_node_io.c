@@ -133,10 +133,6 @@ static bool io_send(void *ctx, uint64_t id, const struct wire_frame *frame)
     }
     if (frame->head[0] == COMPRESSED_MAGIC) {
         COVER(message_compressed);
-        if (to == n->sim->options.old_node ||
-            to == n->sim->options.level_6_node) {
-            sim_fail(n->sim, "node %u compresses for an old node", n->id);
-        }
         plain.head_size -= COMPRESSED_PREFIX_SIZE;
         memcpy(plain.head, frame->head + COMPRESSED_PREFIX_SIZE,
                plain.head_size);

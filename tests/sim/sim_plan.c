@@ -105,12 +105,10 @@ static void draw_options(struct sim_options *o)
         o->log_retention_ms = sim_random_range(&r, 100, 4000);
     }
     draw_workload(o, &r);
-    o->old_node = sim_random_chance(&r, 150) ? 1 : 0;
-    o->raises_level = o->old_node == 0;
     if (sim_random_chance(&r, 500)) {
         o->election_timeout_min_ms = (unsigned)sim_random_range(&r, 30, 150);
     }
-    if (o->skew_ms_max == 0 && o->old_node == 0 && o->n_nodes == o->n_members) {
+    if (o->skew_ms_max == 0 && o->n_nodes == o->n_members) {
         o->n_wrong_clocks = (o->n_nodes - 1) / 2;
     }
 }
@@ -123,18 +121,14 @@ static void draw_life_options(struct sim_options *o)
     o->n_members = o->seed % 2 == 0 ? 1 : 3;
     o->majority_cuts = o->large_values = false;
     o->work_ns_per_byte = 0;
-    o->raises_level = false;
-    o->old_node = 0; /* the daemon of each node reports its health */
     o->queues = SIM_QUEUES_NONE;
 }
 
 /* The users of the gateway take the place of workers, and need all writes. */
 static void draw_gateway_options(struct sim_options *o)
 {
-    o->gateway = o->raises_level = true;
-    o->holds_level = o->seed % 5 == 0;
+    o->gateway = true;
     o->majority_cuts = false;
-    o->old_node = 0;
     o->queues = SIM_QUEUES_NONE;
 }
 
@@ -146,7 +140,6 @@ static void draw_sick_options(struct sim_options *o)
     sim_options_init(o, drawn.seed);
     o->n_nodes = o->n_members = o->seed % 3 == 0 ? 5 : 3;
     o->request_timeout_ms = 5000;
-    o->raises_level = true;
     o->inflight_entries = 0;
     o->flush_late = drawn.flush_late;
     o->skew_ms_max = drawn.skew_ms_max;
@@ -346,7 +339,6 @@ static void settle(struct sim *sim)
         sim->clients[i].session_timeout_us = UINT64_MAX;
     }
     sim_faults_stop(sim);
-    sim->options.holds_level = false;
     sim_advance(sim, 2000 * 1000);
     for (unsigned i = 0; i < sim->n_clients; i++) {
         sim->clients[i].idle = true;

@@ -26,7 +26,6 @@ void sim_space_options(struct sim_options *o)
     o->inflight_entries = 0;
     o->request_timeout_ms = defaults_service().request_timeout_ms;
     o->skew_ms_max = 0;
-    o->raises_level = true;
     o->health_ms = 250; /* as the daemon */
 }
 

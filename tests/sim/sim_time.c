@@ -120,7 +120,7 @@ uint64_t sim_time_granted(const struct proposal *p, uint64_t clock_ms)
 }
 
 /* Check a write that runs now, unless a trial has run it with this clock. Only
- * entries below level 6 have an excuse, because they lack the latest time. */
+ * a sweep has an excuse, because it lacks the latest time. */
 static void check_write(struct sim_node *n, const struct proposal *p,
                         bool is_trial)
 {
@@ -130,15 +130,13 @@ static void check_write(struct sim_node *n, const struct proposal *p,
     int64_t lag = lag_ms(sim, sim_time_granted(p, p->clock_ms));
 
     check_not_ahead(n, p->clock_ms);
-    if (lag > slack_ms(sim) + (p->level < LEVEL_6 ? excused_lag_ms(n) : 0) &&
+    if (lag > slack_ms(sim) +
+                  (p->kind == PROPOSAL_SWEEP ? excused_lag_ms(n) : 0) &&
         (buffer_size(tried) == 0 ||
          memmem(buffer_data(tried), buffer_size(tried), id, sizeof id) ==
              NULL)) {
         sim_fail(sim, "leader %u shortens times to live by %" PRId64 " ms",
                  n->id, lag);
-    }
-    if (p->level < LEVEL_6 && p->kind == PROPOSAL_SESSION) {
-        sim_gateway_note_lag(sim, lag);
     }
     if (p->latest_ms != 0 && lag_ms(sim, p->clock_ms) > slack_ms(sim)) {
         COVER(written_in_dispute);

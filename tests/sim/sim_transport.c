@@ -353,10 +353,6 @@ void sim_transport_link(struct transport *t, unsigned machine, bool connected)
             (!connected || p->id == t->accepted[machine])) {
             p->connected = connected;
             p->n_connects += connected;
-            if (connected) {
-                replica_peer_supports(t->node->replica, p->id,
-                                      p->levels.supported);
-            }
             replica_peer(t->node->replica, p->id, connected);
             expedite(t, p);
         }
@@ -449,6 +445,6 @@ void transport_set_instance(struct transport *t, uint64_t id,
                             const uint8_t *instance)
 {
     (void)instance;
-    sim_fail(t->node->sim, "node %u takes node %llu for one of release 0.2",
+    sim_fail(t->node->sim, "node %u takes node %llu for one with a plain id",
              t->node->id, member_number(id));
 }

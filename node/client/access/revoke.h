@@ -2,14 +2,14 @@
  * change that takes rights from that user.
  *
  * None of these requests has a log entry before the change, or it would be
- * answered. From feature level 7 on (node/command/level.h), none has an entry
- * after it either, because the leader refuses a write that was checked before
- * the change (node/leader/users.h). So each can still be refused:
+ * answered. None has an entry after it either, because the leader refuses a
+ * write that was checked before the change (node/leader/users.h). So each can
+ * still be refused:
  * - A request that is no longer allowed gets -NOPERM.
  * - EXEC gets -EXECABORT, whichever right was lost. So does a batch, whose
  *   requests the gateway then sends singly.
  * - The session is closed instead if its user was deleted, or if such a request
- *   is blocked, has begun its reply, or was sent below feature level 7.
+ *   is blocked or has begun its reply.
  *
  * Thread: the loop. */
 #ifndef NODE_CLIENT_ACCESS_REVOKE_H

@@ -63,10 +63,7 @@ struct blocked {
     bool was_refused;  /* the refusal of this command has been counted */
     uint64_t retry_ms; /* no attempt before this time; 0: not refused */
     uint64_t due_ms;   /* of core_real_ms; 0: no timeout */
-    /* Replaces call.undo_code when the client has left its gateway. Until then
-     * nothing is put back, because the gateway can fetch the stored reply. */
-    uint16_t undo_code;
-    bool is_counted; /* in blocked_clients.n */
+    bool is_counted;   /* in blocked_clients.n */
     /* The client has had to wait, so each attempt names only the key that woke
      * it. */
     bool has_waited;

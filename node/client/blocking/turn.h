@@ -95,9 +95,7 @@ void turn_stop_time_limits(struct core *s, const struct waiter_queue *q);
 /* Whether a waiter of this node may currently be letting another waiter go
  * first. */
 bool turn_is_awaited(const struct core *s);
-/* The set of peers with a waiter for this key, or for any if key is NULL. It is
- * empty below feature level 6, where peers cannot be asked whether their
- * waiters have popped (round.h). */
+/* The set of peers with a waiter for this key, or for any if key is NULL. */
 uint32_t turn_peers(const struct core *s, unsigned db, const struct bytes *key);
 /* A log index at or after all answered pops of this node. */
 uint64_t turn_popped_index(const struct core *s);

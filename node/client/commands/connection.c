@@ -60,7 +60,7 @@ static void hello(struct session *session, uint32_t argc,
     resp_text(reply, "server");
     resp_text(reply, "redis");
     resp_text(reply, "version");
-    resp_text(reply, info_redis_version(core_level(session->core)));
+    resp_text(reply, INFO_REDIS_VERSION);
     resp_text(reply, "proto");
     resp_integer(reply, version);
     resp_text(reply, "id");

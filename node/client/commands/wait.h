@@ -15,8 +15,7 @@ enum {
 };
 
 /* A node's progress: the highest log index that it has both applied and
- * persisted, and the highest that it has both applied and made durable.
- * Release 0.6 does not report `applied`. */
+ * persisted, and the highest that it has both applied and made durable. */
 struct wait_progress {
     uint64_t persisted, durable, applied;
 };

@@ -4,11 +4,10 @@
  * (publish_count.h) and PUBSUB (pubsub_counts.h) do on their own. So it counts
  * their subscribers here.
  *
- * From feature level 7 on, a node sends all its counts to a peer that connects,
- * and then each change. A client of a gateway on a follower gets the reply to a
- * change of its subscriptions only when the peers have that change. The leader
- * need not wait, because its note precedes all later entries and confirmed
- * reads.
+ * A node sends all its counts to a peer that connects, and then each change. A
+ * client of a gateway on a follower gets the reply to a change of its
+ * subscriptions only when the peers have that change. The leader need not wait,
+ * because its note precedes all later entries and confirmed reads.
  *
  * Failure cases, in which a count is wrong:
  * - A peer is disconnected, or silent for PUBLISH_COUNT_LEASE_MS: its

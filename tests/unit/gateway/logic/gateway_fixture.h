@@ -3,6 +3,8 @@
 #ifndef TESTS_UNIT_GATEWAY_LOGIC_GATEWAY_FIXTURE_H
 #define TESTS_UNIT_GATEWAY_LOGIC_GATEWAY_FIXTURE_H
 
+#include <stdio.h>
+
 #include "gateway/logic/state.h"
 #include "tests/lib/gateway_check.h"
 
@@ -10,6 +12,7 @@ enum { WAIT_MS = 10000 };
 
 static struct gateway *gateway;
 static uint64_t now_ms;
+static char last_event[256];
 
 static inline uint64_t io_now_ms(void *ctx)
 {
@@ -27,7 +30,7 @@ static inline void io_event(void *ctx, enum event_level level, const char *line)
 {
     (void)ctx;
     (void)level;
-    (void)line;
+    (void)snprintf(last_event, sizeof last_event, "%s", line);
 }
 
 static inline void io_connect(void *ctx, unsigned node, const char *address)

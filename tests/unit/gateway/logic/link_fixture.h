@@ -56,6 +56,9 @@ static inline void put_status_with(unsigned node, uint8_t flags, uint64_t term,
     uint8_t body[64];
     struct byte_writer w = byte_writer(body, sizeof body);
 
+    if (!gateway->nodes[node].has_options) {
+        put(node, (struct link_head){.kind = LINK_OPTIONS}, bytes_of(""));
+    }
     byte_put_u64(&w, cluster);
     byte_put_u64(&w, cluster_name);
     for (; *members != '\0'; members++) {
@@ -104,11 +107,11 @@ static inline void put_stored(uint16_t slot, uint64_t sequence,
         bytes_of(reply));
 }
 
-/* Consume the frames for the active node. Returns the number of requests with
- * this command. */
-static inline unsigned take_requests(const char *command)
+/* Consume these frames. Returns the number of requests with this command.
+ * Pieces are confirmed, and their bytes appended to `joined`. */
+static inline unsigned take_frames(struct buffer *frames, const char *command,
+                                   struct buffer *joined)
 {
-    struct buffer *output = gateway_node_output(gateway, active());
     const struct bytes *argv;
     struct resp_parser parser;
     unsigned n = 0;
@@ -116,15 +119,38 @@ static inline unsigned take_requests(const char *command)
     size_t used;
 
     resp_parser_init(&parser, &resp_client_limits);
-    while (buffer_size(output) > 0) {
-        assert_int_equal(resp_parse(&parser, buffer_data(output),
-                                    buffer_size(output), &used, &argc, &argv),
+    while (buffer_size(frames) > 0) {
+        struct link_head taken = {.kind = LINK_PIECE_TAKEN};
+        uint8_t kind;
+
+        assert_int_equal(resp_parse(&parser, buffer_data(frames),
+                                    buffer_size(frames), &used, &argc, &argv),
                          RESP_REQUEST);
-        n += link_decode_up(argv[0].data).kind == LINK_REQUEST &&
-             bytes_is(argv[1], command);
-        buffer_consume(output, used);
+        kind = link_decode_up(argv[0].data).kind;
+        n += kind == LINK_REQUEST && bytes_is(argv[1], command);
+        if (kind == LINK_PIECE_UP) {
+            buffer_append(joined, argv[1].data, argv[1].size);
+            taken.number = argv[1].size;
+        }
+        buffer_consume(frames, used);
+        if (taken.number > 0) {
+            put(active(), taken, bytes_of(""));
+        }
     }
     resp_parser_close(&parser);
+    return n;
+}
+
+/* Consume the frames for the active node. Returns the number of requests with
+ * this command. At most one client may send pieces. */
+static inline unsigned take_requests(const char *command)
+{
+    struct buffer joined = {0};
+    unsigned n =
+        take_frames(gateway_node_output(gateway, active()), command, &joined);
+
+    n += take_frames(&joined, command, NULL);
+    buffer_close(&joined);
     return n;
 }
 

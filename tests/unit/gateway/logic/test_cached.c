@@ -170,19 +170,6 @@ static void test_gateway_slow_target_gets_one_invalidation_of_all(void **state)
     expect(target, REDIRECTED("*1\r\n$1\r\nj\r\n"));
 }
 
-static void test_gateway_old_node_refuses_redirect_as_unknown_id(void **state)
-{
-    struct caller *c = open_client("CLIENT TRACKING ON REDIRECT 7\n");
-
-    (void)state;
-    put_status(0, LEADS, 1);
-    put_to(c, LINK_REPLY,
-           "-ERR CLIENT TRACKING does not support REDIRECT; use RESP3 and one "
-           "connection\r\n");
-    expect(c, "-ERR The client ID you want redirect to does not exist; "
-              "REDIRECT needs nodes newer than release 0.6\r\n");
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -195,7 +182,6 @@ int main(void)
         TEST(test_gateway_failover_names_cached_keys_to_the_target),
         TEST(test_gateway_unused_id_of_a_target_survives_failover),
         TEST(test_gateway_slow_target_gets_one_invalidation_of_all),
-        TEST(test_gateway_old_node_refuses_redirect_as_unknown_id),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

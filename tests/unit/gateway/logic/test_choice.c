@@ -94,6 +94,16 @@ static void test_gateway_long_admin_command_delays_a_move_briefly(void **state)
     assert_in_range(measure_stay_ms(), STAY_MS, STAY_MS + TICK_MS);
 }
 
+static void test_gateway_node_without_options_is_too_old(void **state)
+{
+    (void)state;
+    put(0, (struct link_head){.kind = LINK_STATUS, .flags = LEADS, .client = 1},
+        bytes_of(""));
+    assert_null(gateway->choice.active);
+    assert_int_equal(gateway->nodes[0].state, NODE_DOWN);
+    assert_non_null(strstr(last_event, "the node is too old; upgrade it"));
+}
+
 static void test_gateway_silent_old_leader_is_left_at_once(void **state)
 {
     (void)state;
@@ -137,6 +147,7 @@ int main(void)
         TEST(test_gateway_transfer_of_leadership_gets_its_reply),
         TEST(test_gateway_repeatable_request_delays_no_move),
         TEST(test_gateway_long_admin_command_delays_a_move_briefly),
+        TEST(test_gateway_node_without_options_is_too_old),
         TEST(test_gateway_silent_old_leader_is_left_at_once),
     };
 

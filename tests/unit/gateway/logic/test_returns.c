@@ -48,29 +48,11 @@ static void test_gateway_element_that_awaits_the_socket_is_counted(void **state)
     assert_int_equal(take_requests("LPUSH"), 0);
 }
 
-static void test_gateway_pop_that_an_old_node_undoes_is_not_pushed(void **state)
-{
-    struct caller *c = open_client("BLPOP q 0\n");
-
-    (void)state;
-    put_status(0, LEADS, 1);
-    put_changed("+OK\r\n");
-    caller_end_input(c);
-    gateway_check_flush(gateway);
-    put_status(1, LEADS, 2);
-    put_stored(0, 1, "*2\r\n$1\r\nq\r\n$3\r\njob\r\n");
-    put_changed("+OK\r\n");
-    assert_int_equal(take_requests("LPUSH"), 0);
-    assert_true(caller_is_finished(c));
-    assert_int_equal(gateway->stats.n_elements_lost, 1);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(test_gateway_unsent_elements_are_pushed_back_or_counted),
         TEST(test_gateway_element_that_awaits_the_socket_is_counted),
-        TEST(test_gateway_pop_that_an_old_node_undoes_is_not_pushed),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -9,7 +9,6 @@ enum { FAR, NEAR, FROZEN = 1000000 };
 static struct played {
     uint64_t trip_ms, delay_us;
     uint8_t flags;
-    bool is_old;
     unsigned n_pings;
 } nodes[2];
 static unsigned n_ticks;
@@ -17,8 +16,8 @@ static unsigned n_ticks;
 static int set_up(void **state)
 {
     (void)state;
-    nodes[FAR] = (struct played){5, 1000, LINK_READY | LINK_LEADS, false, 0};
-    nodes[NEAR] = (struct played){1, 1000, LINK_READY, false, 0};
+    nodes[FAR] = (struct played){5, 1000, LINK_READY | LINK_LEADS, 0};
+    nodes[NEAR] = (struct played){1, 1000, LINK_READY, 0};
     open_gateway_with(true);
     return 0;
 }
@@ -48,14 +47,13 @@ static void answer_if_due(unsigned i)
         return;
     }
     nodes[i].n_pings++;
-    if (!nodes[i].is_old) {
-        put(i, (struct link_head){.kind = LINK_OPTIONS}, "");
-        put(i,
-            (struct link_head){.kind = LINK_DELAY,
-                               .client = n->ping_ms * 1000 + 1,
-                               .number = nodes[i].delay_us},
-            "");
-    }
+
+    put(i, (struct link_head){.kind = LINK_OPTIONS}, "");
+    put(i,
+        (struct link_head){.kind = LINK_DELAY,
+                           .client = n->ping_ms * 1000 + 1,
+                           .number = nodes[i].delay_us},
+        "");
     put(i,
         (struct link_head){.kind = LINK_STATUS,
                            .flags = nodes[i].flags | LINK_TRUSTED,
@@ -124,14 +122,6 @@ static void test_route_loss_of_the_node_in_use_retries_the_others(void **state)
     gateway_node_failed(gateway, NEAR, "end of file");
     gateway_flush(gateway);
     assert_int_equal(gateway->nodes[FAR].state, NODE_CONNECTING);
-}
-
-static void test_route_old_leader_is_kept(void **state)
-{
-    (void)state;
-    nodes[FAR].is_old = true;
-    run(60000);
-    expect(FAR, 0);
 }
 
 static void test_route_distance_at_the_threshold_causes_one_move(void **state)
@@ -316,7 +306,6 @@ int main(void)
         TEST(test_route_alike_distances_use_the_leader),
         TEST(test_route_follower_that_declines_is_not_used),
         TEST(test_route_loss_of_the_node_in_use_retries_the_others),
-        TEST(test_route_old_leader_is_kept),
         TEST(test_route_pause_during_skipped_ticks_is_no_silence),
         TEST(test_route_input_after_a_pause_keeps_the_clock),
         TEST(test_route_failover_connects_to_the_old_leader_later),

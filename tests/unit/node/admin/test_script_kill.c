@@ -7,7 +7,6 @@ static struct node *open_upgraded_follower(void **state)
 {
     struct node *n = open_follower(state);
 
-    upgrade_reached(service_core(n->service), LEVEL_4);
     return n;
 }
 
@@ -61,15 +60,6 @@ static void test_script_kill_without_a_leader_fails(void **state)
     expect_prefix(n->a, "-CLUSTERDOWN");
 }
 
-static void test_script_kill_is_not_sent_to_an_old_leader(void **state)
-{
-    struct node *n = open_follower(state);
-
-    submit(n->a, "SCRIPT KILL");
-    expect_prefix(n->a, NOT_BUSY " Below feature level 4");
-    assert_int_equal(n->replica.n_frames, 0);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -77,7 +67,6 @@ int main(void)
         TEST(test_script_kill_through_a_follower_succeeds),
         TEST(test_script_kill_is_sent_once_in_each_term),
         TEST(test_script_kill_without_a_leader_fails),
-        TEST(test_script_kill_is_not_sent_to_an_old_leader),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -209,7 +209,7 @@ static void test_attempt_without_a_result_is_given_up(void **state)
         }
         pass(n, cause == 2 ? ATTEMPT_GIVE_UP_MS : TIMEOUT_MS);
         assert_int_equal(stats_of(n).n_unreturned, 1);
-        assert_int_equal(n->replica.n_frames, 2);
+        assert_int_equal(count_frames(n, WIRE_FORWARD), 2);
         assert_nothing_pending(n);
     }
 }

@@ -50,7 +50,6 @@ static struct node *open_revised(void **state, uint64_t changes_bytes)
     struct node *n =
         open_node(state, 1, OPTIONS(with.changes_bytes = changes_bytes));
     run(n->a, "SET old 1", OK);
-    assert_false(store_has_collections(n->replica.machine->store));
     ask(n->a, "REVISION", "0");
     return n;
 }
@@ -90,7 +89,7 @@ static void test_revision_is_the_condition_of_a_write(void **state)
     struct node *n = open_leader(state);
     run(n->a, "SET k 1 IFREV 0", OK);
     assert_int_equal(*(uint8_t *)n->replica.entries[0].block,
-                     version_of_level(LEVEL_3)->number);
+                     version_of_level(LEVEL_SERVED)->number);
     run(n->a, "SET k 2 IFREV 0", NONE);
     run(n->a, line_with("SET k 2 IFREV", 1, "GET PX 900"), "$1\r\n1\r\n");
     run(n->a, line_with("DELEX k IFREV", 1, ""), ":0\r\n");

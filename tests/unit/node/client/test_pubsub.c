@@ -351,12 +351,11 @@ static void test_pubsub_notifications_follow_the_setting(void **state)
     run(n->b, "SELECT 3", OK);
     run(n->b, "SET k 1", OK);
     run(n->b, "CONFIG SET notify-keyspace-events \"\"", OK);
-    assert_false(store_has_collections(n->replica.machine->store));
     submit(n->b, "CONFIG SET notify-keyspace-events KQ");
     expect_prefix(n->b, "-ERR CONFIG SET failed");
     run(n->b, "CONFIG SET notify-keyspace-events KEg", OK);
     assert_int_equal(*(uint8_t *)n->replica.entries[2].block,
-                     version_of_level(LEVEL_3)->number);
+                     version_of_level(LEVEL_SERVED)->number);
     run(n->b, "SET k 2", OK);
     expect(n->a, "");
     run(n->b, "DEL k", ":1\r\n");
@@ -380,8 +379,7 @@ static void test_pubsub_rules_limit_channels(void **state)
     struct node *n =
         open_with_user(state, "ACL SETUSER u on nopass +@all &c &news:*");
     assert_int_equal(*(uint8_t *)n->replica.entries[0].block,
-                     version_of_level(LEVEL_3)->number);
-    assert_true(store_has_collections(n->replica.machine->store));
+                     version_of_level(LEVEL_SERVED)->number);
     run(n->b, "PUBLISH news:1 x", ":0\r\n");
     run(n->b, "SPUBLISH other x", NO_CHANNEL);
     run(n->b, "SUBSCRIBE c other", NO_CHANNEL);
@@ -394,11 +392,9 @@ static void test_pubsub_rules_limit_channels(void **state)
     assert_true(session_failed(n->b->session));
 }
 
-/* As release 0.2 stored its users. */
 static void test_pubsub_user_without_rules_gets_only_sentinel(void **state)
 {
     struct node *n = open_with_user(state, "ACL SETUSER u on nopass +@all");
-    assert_false(store_has_collections(n->replica.machine->store));
     run(n->b, "SUBSCRIBE c", NO_CHANNEL);
     subscribe(n->b, "PSUBSCRIBE *");
     subscribe(n->b, "SUBSCRIBE +sdown");

@@ -14,8 +14,6 @@ static void open_pair(void **state)
 
     leader = open_node(state, 1, options);
     follower = open_node(state, 2, options);
-    upgrade_reached(service_core(leader->service), LEVEL_7);
-    upgrade_reached(service_core(follower->service), LEVEL_7);
 }
 
 static void subscribe(struct client *c, const char *line)

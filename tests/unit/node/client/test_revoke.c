@@ -9,13 +9,11 @@ enum { PATIENCE_MS = TIMEOUT_MS / 10 };
 static struct node *leader;
 
 /* Client b of the follower is the user app. The nodes exchange no notes. */
-static struct node *open_pair(void **state, unsigned level)
+static struct node *open_pair(void **state)
 {
     struct node *n = open_follower(state);
 
     leader = open_leader(state);
-    upgrade_reached(service_core(leader->service), level);
-    upgrade_reached(service_core(n->service), level);
     run(leader->a, "ACL SETUSER app on >abc ~* +@all", OK);
     apply_of(n, leader, 0);
     run(n->b, "AUTH app abc", OK);
@@ -51,7 +49,7 @@ static void exchange(struct node *n, unsigned first)
 
 static void test_revoke_write_after_the_change_is_rejected(void **state)
 {
-    struct node *n = open_pair(state, LEVEL_7);
+    struct node *n = open_pair(state);
 
     change("ACL SETUSER app -incr", OK);
     pipeline(n->b, "INCR n", "SET k v", "INCR n");
@@ -68,7 +66,7 @@ static void test_revoke_write_after_the_change_is_rejected(void **state)
 
 static void test_revoke_late_refusal_is_repeated_at_once(void **state)
 {
-    struct node *n = open_pair(state, LEVEL_7);
+    struct node *n = open_pair(state);
 
     change("ACL SETUSER app -incr", OK);
     submit(n->b, "SET k v");
@@ -80,7 +78,7 @@ static void test_revoke_late_refusal_is_repeated_at_once(void **state)
 
 static void test_revoke_write_of_the_default_user_succeeds(void **state)
 {
-    struct node *n = open_pair(state, LEVEL_7);
+    struct node *n = open_pair(state);
 
     change("ACL SETUSER app -incr", OK);
     submit(n->a, "INCR n");
@@ -90,7 +88,7 @@ static void test_revoke_write_of_the_default_user_succeeds(void **state)
 
 static void test_revoke_write_on_the_leader_waits_for_the_change(void **state)
 {
-    (void)open_pair(state, LEVEL_7);
+    (void)open_pair(state);
     run(leader->b, "AUTH app abc", OK);
     submit(leader->a, "ACL SETUSER app -incr");
     leader->replica.users_index = 2;
@@ -102,7 +100,7 @@ static void test_revoke_write_on_the_leader_waits_for_the_change(void **state)
 
 static void test_revoke_transaction_after_the_change_fails(void **state)
 {
-    struct node *n = open_pair(state, LEVEL_7);
+    struct node *n = open_pair(state);
 
     multi(n->b, "INCR n");
     change("ACL SETUSER app -incr", OK);
@@ -115,9 +113,8 @@ static void test_revoke_transaction_after_the_change_fails(void **state)
 
 static void test_revoke_watched_transaction_fails_too(void **state)
 {
-    struct node *n = open_pair(state, LEVEL_7);
+    struct node *n = open_pair(state);
 
-    n->replica.has_new_leader = true;
     run(n->b, "WATCH n", OK);
     multi(n->b, "INCR n");
     change("ACL SETUSER app -incr", OK);
@@ -131,7 +128,7 @@ static void test_revoke_watched_transaction_fails_too(void **state)
 
 static void test_revoke_reads_after_the_change_are_checked(void **state)
 {
-    struct node *n = open_pair(state, LEVEL_7);
+    struct node *n = open_pair(state);
 
     change("ACL SETUSER app resetkeys ~a", OK);
     pipeline(n->b, "GET a", "GET b");
@@ -143,7 +140,7 @@ static void test_revoke_reads_after_the_change_are_checked(void **state)
 
 static void test_revoke_write_of_a_closed_session_is_dropped(void **state)
 {
-    struct node *n = open_pair(state, LEVEL_7);
+    struct node *n = open_pair(state);
 
     change("ACL DELUSER app", ":1\r\n");
     submit(n->b, "INCR n");
@@ -157,7 +154,7 @@ static void test_revoke_write_of_a_closed_session_is_dropped(void **state)
 
 static void test_revoke_pop_after_the_change_is_dropped(void **state)
 {
-    struct node *n = open_pair(state, LEVEL_7);
+    struct node *n = open_pair(state);
 
     run(leader->a, "RPUSH q job", ":1\r\n");
     catch_up(n);
@@ -173,7 +170,7 @@ static void test_revoke_pop_after_the_change_is_dropped(void **state)
 
 static void test_revoke_blocked_client_with_its_right_continues(void **state)
 {
-    struct node *n = open_pair(state, LEVEL_7);
+    struct node *n = open_pair(state);
 
     run(n->b, "BLPOP q 0", "");
     change("ACL SETUSER app -incr", OK);
@@ -181,22 +178,9 @@ static void test_revoke_blocked_client_with_its_right_continues(void **state)
     assert_false(session_failed(n->b->session));
 }
 
-/* A leader of release 0.6 runs it, so an error would be wrong. */
-static void test_revoke_write_below_level_7_closes_the_session(void **state)
-{
-    struct node *n = open_pair(state, LEVEL_6);
-
-    change("ACL SETUSER app -incr", OK);
-    submit(n->b, "INCR n");
-    (void)frame(n, 0, 1, WIRE_FORWARD);
-    catch_up(n);
-    assert_true(session_failed(n->b->session));
-    expect(n->b, "");
-}
-
 static void test_revoke_reply_to_a_change_waits_for_the_peers(void **state)
 {
-    struct node *n = open_pair(state, LEVEL_7);
+    struct node *n = open_pair(state);
 
     meet(leader, n);
     change("ACL SETUSER app -incr", "");
@@ -211,7 +195,7 @@ static void test_revoke_reply_to_a_change_waits_for_the_peers(void **state)
 
 static void test_revoke_frozen_peer_delays_only_one_change(void **state)
 {
-    struct node *n = open_pair(state, LEVEL_7);
+    struct node *n = open_pair(state);
 
     meet(leader, n);
     change("ACL SETUSER app -incr", "");
@@ -236,7 +220,6 @@ int main(void)
         TEST(test_revoke_write_of_a_closed_session_is_dropped),
         TEST(test_revoke_pop_after_the_change_is_dropped),
         TEST(test_revoke_blocked_client_with_its_right_continues),
-        TEST(test_revoke_write_below_level_7_closes_the_session),
         TEST(test_revoke_reply_to_a_change_waits_for_the_peers),
         TEST(test_revoke_frozen_peer_delays_only_one_change),
     };

@@ -231,8 +231,6 @@ static void test_tracking_hash_with_expired_field_is_not_cached(void **state)
 {
     struct node *n = open_tracking(state, "");
 
-    service_set_level_limit(n->service,
-                            &(struct upgrade_limit){.level = LEVEL_MAX});
     change(n, "SET x 0", "");
     run(n->b, "HSETEX h PX 10 FIELDS 1 f v", ":1\r\n");
     run(n->b, "HSETEX h PX 20 FIELDS 1 g v", ":1\r\n");

@@ -177,19 +177,6 @@ static void test_turn_lost_note_is_repaired(void **state)
     expect(p.leader->a, "");
 }
 
-static void test_turn_older_release_gets_no_notes(void **state)
-{
-    struct node *n = open_leader(state);
-
-    n->events.peer(n->events.ctx, 2, true);
-    run(n->a, "BLPOP l 0", "");
-    submit(n->b, "PUBSUB NUMPAT");
-    run(n->b, "SUBSCRIBE c",
-        ":0\r\n*3\r\n$9\r\nsubscribe\r\n$1\r\nc\r\n:1\r\n");
-    pass(n, TIMEOUT_MS);
-    assert_int_equal(n->replica.n_frames, 0);
-}
-
 /* The link from the older waiter's node to that of the younger is slow. */
 static void test_turn_round_relays_that_a_waiter_was_served(void **state)
 {
@@ -199,7 +186,6 @@ static void test_turn_round_relays_that_a_waiter_was_served(void **state)
     meet(leader, older);
     meet(leader, younger);
     meet(older, younger);
-    upgrade_reached(service_core(leader->service), LEVEL_7);
     run(older->a, "BLPOP l 0", "");
     exchange_notes(older, younger);
     run(younger->a, "BLPOP l 0", "");
@@ -238,7 +224,6 @@ int main(void)
         TEST(test_turn_waiter_that_leaves_passes_it_on),
         TEST(test_turn_timeout_takes_the_element),
         TEST(test_turn_lost_note_is_repaired),
-        TEST(test_turn_older_release_gets_no_notes),
         TEST(test_turn_round_relays_that_a_waiter_was_served),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

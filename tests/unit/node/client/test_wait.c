@@ -3,13 +3,35 @@
 #include "tests/unit/node/service/service_fixture.h"
 
 #include "node/client/commands/wait.h"
+#include "node/client/peers.h"
 
-/* How far the disks of the two others are. */
+/* Nodes 3 and 4 report how far they have persisted and applied the log. */
+static void report_progress(struct node *n, uint64_t first, uint64_t second)
+{
+    for (uint64_t id = 3; id <= 4; id++) {
+        uint8_t body[3 * sizeof(uint64_t)];
+        struct byte_writer w = byte_writer(body, sizeof body);
+        struct wire_message m = {.type = WIRE_NOTE, .from = id};
+        if (peers_find(service_core(n->service), id) == PEERS_MAX) {
+            n->replica.members[n->replica.n_members++] = id;
+            n->events.peer(n->events.ctx, id, true);
+        }
+        for (unsigned i = 0; i < 3; i++) {
+            byte_put_u64(&w, id == 3 ? first : second);
+        }
+        m.as.note.topic = PEERS_PROGRESS;
+        m.as.note.body = (struct bytes){body, sizeof body};
+        receive(n, &m);
+    }
+}
+
+/* How far the two others are, by their reports and by the leader's record. */
 static void others(struct node *n, uint64_t first, uint64_t second)
 {
     n->replica.n_match = 2;
     n->replica.match[0] = first;
     n->replica.match[1] = second;
+    report_progress(n, first, second);
 }
 
 static void test_wait_reached_is_answered_at_once(void **state)
@@ -22,6 +44,7 @@ static void test_wait_reached_is_answered_at_once(void **state)
     say(n->a, "WAIT -3 0", ":1\r\n");
     others(n, 1, 1);
     say(n->a, "WAIT 1 0", ":2\r\n");
+    pass(n, 0); /* sends what new peers get */
     assert_true(service_deadline_ms(n->service) == UINT64_MAX);
 }
 
@@ -45,9 +68,8 @@ static void test_wait_blocks_until_reached(void **state)
         pass(n, 10);
     }
     expect(n->a, "");
-    others(n, 1, 1);
     assert_true(service_deadline_ms(n->service) <= n->now_ms + WAIT_POLL_MS);
-    pass(n, WAIT_POLL_MS);
+    others(n, 1, 1);
     expect(n->a, ":2\r\n");
 }
 
@@ -127,7 +149,7 @@ static void test_wait_counts_a_follower_when_it_has_applied(void **state)
     n->replica.members[n->replica.n_members++] = 1;
     n->replica.members[n->replica.n_members++] = 2;
     meet(n, follower);
-    others(n, 1, 0);
+    n->replica.match[n->replica.n_match++] = 1;
     run(n->a, "SET k v", OK);
     submit(n->a, "WAIT 1 0");
     exchange_notes(n, follower);
@@ -177,12 +199,18 @@ static void report(struct node *n, uint64_t id, uint64_t commit, uint64_t first,
     m.as.match.body.data = body;
     m.as.match.body.size = sizeof body;
     receive(n, &m);
+    report_progress(n, first, second);
 }
 
 /* The request id of the last question to the leader. */
 static uint64_t asked(const struct node *n)
 {
-    const struct wire_message *m = last_frame(n, 2, WIRE_MATCH);
+    unsigned i = n->replica.n_frames - 1;
+    const struct wire_message *m;
+    while (i > 0 && n->replica.frames[i].m.type == WIRE_NOTE) {
+        i--;
+    }
+    m = frame(n, i, 2, WIRE_MATCH);
     assert_int_equal(m->as.match.term, n->replica.term);
     return m->as.match.request_id;
 }
@@ -206,9 +234,9 @@ static void test_wait_follower_keeps_the_index_of_the_first_answer(void **state)
     say(n->a, "WAIT 2 0", "");
     report(n, asked(n), 7, 6, 7);
     expect(n->a, "");
-    n_frames = n->replica.n_frames;
+    n_frames = count_frames(n, WIRE_MATCH);
     pass(n, WAIT_POLL_MS);
-    assert_int_equal(n->replica.n_frames, n_frames + 1);
+    assert_int_equal(count_frames(n, WIRE_MATCH), n_frames + 1);
     report(n, asked(n), 900, 7, 800); /* others write on */
     expect(n->a, ":2\r\n");
 }
@@ -276,7 +304,8 @@ static void test_wait_leader_answers_other_nodes(void **state)
     const struct wire_message *result;
     struct byte_reader r;
     run(n->a, "SET k v", OK);
-    others(n, 1, 0);
+    n->replica.n_match = 2;
+    n->replica.match[0] = 1;
     m.as.match.request_id = 5;
     m.as.match.term = n->replica.term - 1;
     receive(n, &m);

@@ -155,7 +155,7 @@ static void test_watch_sees_what_was_acknowledged_before_exec(void **state)
 {
     struct node *n = open_leader(state), *m = open_follower(state);
     watch_on_follower(n, m);
-    pipeline(m->a, "MULTI", "SET j 1");
+    pipeline(m->a, "MULTI", "GET j"); /* only a read takes the barrier */
     submit(m->b, "SET k 1");
     deliver(m, 0, n);
     apply(n, 1);
@@ -287,7 +287,6 @@ static void test_watch_holds_over_a_change_of_leader(void **state)
  * which is this write. */
 static void exec_behind(struct node *n, struct node *m, const char *write)
 {
-    m->replica.has_new_leader = true;
     watch_on_follower(n, m);
     expect(n->b, OK);
     run(n->b, write, OK);
@@ -400,22 +399,6 @@ static void test_watch_is_checked_again_in_the_next_term(void **state)
     set_k(n, "1", 0);
     apply(n, 1);
     expect(n->a, BROKEN);
-}
-
-static void test_watch_old_next_leader_gets_an_empty_transaction(void **state)
-{
-    struct node *n = open_leader(state), *m = open_follower(state);
-    exec_behind(n, m, "SET k 1");
-    m->replica.has_new_leader = false;
-    changed(n, 6, 1);
-    changed(m, 6, 1);
-    apply_barrier(m, 6);
-    (void)frame(m, 1, 1, WIRE_FORWARD);
-    deliver(m, 1, n);
-    assert_is_empty(n, 2);
-    apply_of(m, n, 1);
-    apply_of(m, n, 2);
-    expect(m->a, BROKEN);
 }
 
 static void test_watch_client_leaves_before_the_empty_transaction(void **state)
@@ -685,7 +668,6 @@ int main(void)
         TEST(test_watch_result_before_its_entry_needs_the_barrier),
         TEST(test_watch_needless_doubt_of_the_leader_runs_once),
         TEST(test_watch_is_checked_again_in_the_next_term),
-        TEST(test_watch_old_next_leader_gets_an_empty_transaction),
         TEST(test_watch_client_leaves_before_the_empty_transaction),
         TEST(test_watch_in_a_pipeline_is_read_before_exec_begins),
         TEST(test_watch_given_up_in_a_pipeline_does_not_count),

@@ -74,11 +74,11 @@ static void test_dump_collection_is_new_long_and_reserved(void **state)
     check(f, "HGET k f", "$1\r\nv\r\n");
     assert_int_equal(expire_ms_of(f, "k"), NOW_MS + 5000);
     e = command_effects(command_find(argv[0]), 5, argv);
-    assert_true(e.is_new && e.is_long);
+    assert_true(e.is_long);
     assert_int_equal(e.growth.bytes, COMMAND_PROCESSED_MAX);
     restore(f, "0", BYTES("\0\1v"));
     e = command_effects(command_find(argv[0]), 5, argv);
-    assert_false(e.is_new || e.is_long);
+    assert_false(e.is_long);
 }
 
 static void test_dump_collection_in_an_old_entry_is_rejected(void **state)

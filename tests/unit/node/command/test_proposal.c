@@ -9,6 +9,7 @@ static void *encode(uint16_t code, uint32_t argc, struct bytes *argv,
                     uint32_t *size)
 {
     struct proposal p = {.kind = PROPOSAL_COMMAND,
+                         .level = LEVEL_2,
                          .origin = 300,
                          .request_id = 0x0102030405060708u,
                          .clock_ms = 0x1112131415161718u,
@@ -205,6 +206,7 @@ static void test_proposal_sweep_encoding_is_stable(void **state)
     uint32_t size;
     uint8_t *block =
         proposal_encode(&(struct proposal){.kind = PROPOSAL_SWEEP,
+                                           .level = LEVEL_2,
                                            .clock_ms = 0x1112131415161718u,
                                            .sweep_max = 1000},
                         &size);
@@ -242,10 +244,11 @@ static void check_golden(const char *name, void *block, uint32_t size,
     assert_int_equal(proposal_decode(block, size, out), 0);
 }
 
-static void check_golden_command(const char *name, uint16_t code, uint32_t argc,
-                                 struct bytes *argv)
+static void check_golden_command(const char *name, uint8_t level, uint16_t code,
+                                 uint32_t argc, struct bytes *argv)
 {
     struct proposal p = {.kind = PROPOSAL_COMMAND,
+                         .level = level,
                          .origin = 3,
                          .request_id = 7,
                          .resp3 = true,
@@ -281,12 +284,17 @@ static void test_proposal_golden_files_are_decoded(void **state)
     void *block;
 
     (void)state;
-    check_golden_command("proposal-v1-set", COMMAND_CODE_SET, 3, set);
-    check_golden_command("proposal-v1-incr", COMMAND_CODE_INCR, 2, incr);
-    check_golden_command("proposal-v1-mset", COMMAND_CODE_MSET, 5, mset);
-    check_golden_command("proposal-v2-hset", COMMAND_CODE_HSET, 4, mset);
-    check_golden_command("proposal-v2-rpush", COMMAND_CODE_RPUSH, 5, mset);
+    check_golden_command("proposal-v1-set", LEVEL_2, COMMAND_CODE_SET, 3, set);
+    check_golden_command("proposal-v1-incr", LEVEL_2, COMMAND_CODE_INCR, 2,
+                         incr);
+    check_golden_command("proposal-v1-mset", LEVEL_2, COMMAND_CODE_MSET, 5,
+                         mset);
+    check_golden_command("proposal-v2-hset", LEVEL_3, COMMAND_CODE_HSET, 4,
+                         mset);
+    check_golden_command("proposal-v2-rpush", LEVEL_3, COMMAND_CODE_RPUSH, 5,
+                         mset);
     block = proposal_encode(&(struct proposal){.kind = PROPOSAL_SWEEP,
+                                               .level = LEVEL_2,
                                                .clock_ms = golden_sweep_clock,
                                                .sweep_max = 1000},
                             &size);
@@ -317,6 +325,7 @@ static void test_proposal_golden_script_is_decoded(void **state)
                                    .fingerprint = 9}};
     struct proposal p = {
         .kind = PROPOSAL_COMMAND,
+        .level = LEVEL_3,
         .origin = 3,
         .request_id = 7,
         .clock_ms = golden_clock,

@@ -69,7 +69,7 @@ static void watch(struct fixture *f, const char *key)
 static void *encode(struct fixture *f, uint32_t *size)
 {
     struct proposal p = {.kind = PROPOSAL_TRANSACTION,
-                         .level = f->level,
+                         .level = f->level != 0 ? f->level : LEVEL_2,
                          .origin = 3,
                          .request_id = 0x0102030405060708u,
                          .clock_ms = 0x1112131415161718u};

@@ -19,7 +19,7 @@ struct fixture {
     struct eval_host host;
     struct command_events events;
     struct buffer reply;
-    const struct command_limits *limits; /* of a trial; NULL: at level 3 */
+    const struct command_limits *limits; /* of a trial; NULL: small ones */
     const char *user, *token;
     uint64_t now_ms, fingerprint;
     bool resp3, is_cancelled;
@@ -88,8 +88,7 @@ static int teardown(void **state)
 
 static struct command_env env_of(const struct fixture *f)
 {
-    return command_env_for(f->store, f->limits != NULL ? LEVEL_MAX : LEVEL_3,
-                           f->now_ms);
+    return command_env_for(f->store, LEVEL_MAX, f->now_ms);
 }
 
 /* Returns the entry for a request, and the state that it must give. */
@@ -103,7 +102,7 @@ static void *try(struct fixture *f, const struct proposal *request,
     struct command_env env = env_of(f);
     void *block;
 
-    env.limits = f->limits != NULL ? f->limits : env.limits;
+    env.limits = f->limits != NULL ? f->limits : &command_limits_old;
     store_trial_begin(f->store);
     *hash = eval_run(f->eval, request, &env, &f->host, &p.effects)
                 ? store_hash(f->store)
@@ -126,7 +125,6 @@ static void execute(struct fixture *f, struct proposal *p)
     void *block;
 
     p->request_id = ++f->request_id;
-    p->level = f->limits != NULL ? LEVEL_MAX : p->level;
     p->resp3 = f->resp3;
     p->trial = (struct proposal_trial){bytes_of(f->user), bytes_of(f->token),
                                        1000, f->fingerprint, false};
@@ -206,9 +204,7 @@ static void check_eval(struct fixture *f, const char *source, const char *start)
 static void check_multi(struct fixture *f, const char *const *lines,
                         const char *start)
 {
-    struct proposal p = {.kind = PROPOSAL_TRANSACTION,
-                         .needs_trial = true,
-                         .transaction.is_new = true};
+    struct proposal p = {.kind = PROPOSAL_TRANSACTION, .needs_trial = true};
     struct buffer commands = {0};
 
     for (; *lines != NULL; lines++, p.transaction.n_commands++) {
@@ -328,12 +324,10 @@ static void test_eval_limit_undoes_all_writes(void **state)
         {"local t = {} for i = 1, 999 do t[i] = ('x'):rep(1e6) .. i end",
          "-ERR script exceeded its memory limit"},
         {"for i = 1, 9 do pcall(redis.call, 'set', 'v', ('x'):rep(8e6)) end",
-         "-ERR script exceeded the limit of 32505856 bytes"},
-        {"for i = 1, 99 do redis.call('setrange', i, 8e6, 'x') end",
-         "-ERR script wrote more than one request may"},
+         "-ERR script exceeded the limit of 33554432 bytes"},
         {"redis.call('set', 'v', ('x'):rep(8e6)) local v = ('x'):rep(8e6) "
-         "return {v, v, v, v:sub(1e6 * 7)}",
-         "-ERR script exceeded the limit of 32505856 bytes"},
+         "return {v, v, v, v:sub(1e6 * 6)}",
+         "-ERR script exceeded the limit of 33554432 bytes"},
     };
     struct fixture *f = *state;
     char source[300];
@@ -388,12 +382,6 @@ static void test_eval_large_script_borrows_free_memory(void **state)
     f->token = "a request without a script borrows nothing";
     check(f, "LPOP from 20", "-ERR reply is longer than the limit of 1048576 ");
     f->token = "";
-    f->limits = NULL;
-    f->host.memory.used = 0;
-    check_eval(f, "local v = ('x'):rep(8e6) return {v, v, v, v, v}",
-               "-ERR script exceeded its reply limit of 32505856 ");
-    f->limits = &limits;
-    f->host.memory.used = 90 * MIB;
     check_eval(f, move, "*20\r\n");
     check(f, "LLEN to", ":20");
 }
@@ -473,6 +461,7 @@ static void test_eval_full_memory_keeps_jobs_in_their_schedule(void **state)
 
     check(f, "ZADD schedule 1 a 2 b 3 c", ":3");
     f->host.memory = lowered;
+    use_steps(f, 2);
     check_eval(f, take, "-OOM");
     check_eval(f,
                "redis.call('zrem', 'schedule', 'b') "
@@ -481,10 +470,8 @@ static void test_eval_full_memory_keeps_jobs_in_their_schedule(void **state)
     f->token = "t";
     check(f, "ZREM schedule c", ":1");
     f->token = "";
-    /* Just below the limit, the push that follows could still fail. */
+    /* Just below the limit, the push that follows may exceed it. */
     f->host.memory.used = f->host.memory.max - (1 << 20);
-    check_eval(f, take, "-OOM");
-    f->host.memory.used = f->host.memory.max - (80 << 20);
     check_eval(f, take, ":1");
 }
 
@@ -495,6 +482,7 @@ test_eval_full_memory_keeps_only_jobs_in_a_prefixed_schedule(void **state)
 
     check(f, "ZADD app:retry 1 '{\"jid\":1}' 2 other", ":2");
     f->host.memory = lowered;
+    use_steps(f, 2);
     check_eval(f, "return redis.call('zrem', 'app:retry', '{\"jid\":1}')",
                "-OOM");
     check_eval(f, "return redis.call('zrem', 'app:retry', 'other')", ":1");

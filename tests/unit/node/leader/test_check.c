@@ -29,9 +29,9 @@ static int close_node(void **state)
 }
 
 /* The lines end with NULL. */
-static void propose_transaction(uint8_t level, const char *const *lines)
+static void propose_transaction(const char *const *lines)
 {
-    struct proposal p = {.kind = PROPOSAL_TRANSACTION, .level = level};
+    struct proposal p = {.kind = PROPOSAL_TRANSACTION};
     struct buffer commands = {0};
     uint32_t size;
     void *block;
@@ -51,8 +51,8 @@ static void propose_transaction(uint8_t level, const char *const *lines)
     block_unref(block);
     buffer_close(&commands);
 }
-#define PROPOSE(level, ...)                                                    \
-    propose_transaction(level, (const char *const[]){__VA_ARGS__, NULL})
+#define PROPOSE(...)                                                           \
+    propose_transaction((const char *const[]){__VA_ARGS__, NULL})
 
 static bool exists(const char *key)
 {
@@ -74,8 +74,8 @@ static uint8_t last_kind(void)
 static void test_check_small_transaction_needs_no_trial(void **state)
 {
     (void)state;
-    PROPOSE(LEVEL_4, "RPUSH q a b", "LRANGE q 0 -1", "SUNIONSTORE a b c",
-            "XADD s * f v", "DEL q");
+    PROPOSE("RPUSH q a b", "LRANGE q 0 -1", "SUNIONSTORE a b c", "XADD s * f v",
+            "DEL q");
     assert_int_equal(s.leader->writes.n_in[WRITE_NEEDS_TRIAL], 0);
 }
 
@@ -84,7 +84,7 @@ test_check_transaction_within_limits_is_logged_as_it_is(void **state)
 {
     (void)state;
     s.leader->options.request_bytes_max = 100;
-    PROPOSE(LEVEL_4, "SET k v", "GET k", "SET done 1");
+    PROPOSE("SET k v", "GET k", "SET done 1");
     assert_int_equal(s.leader->writes.n_in[WRITE_NEEDS_TRIAL], 1);
     harness_settle(&s);
     assert_int_equal(last_kind(), PROPOSAL_TRANSACTION);
@@ -94,19 +94,16 @@ test_check_transaction_within_limits_is_logged_as_it_is(void **state)
 static void test_check_transaction_at_a_limit_has_no_effect(void **state)
 {
     (void)state;
-    for (unsigned level = LEVEL_MIN; level <= LEVEL_4; level++) {
-        PROPOSE((uint8_t)level, "SET before 1", "SETRANGE s 100000000 x",
-                "SET after 1");
-        harness_settle(&s);
-        assert_int_equal(last_kind(), PROPOSAL_EFFECTS);
-        assert_false(exists("before") || exists("after"));
-    }
+    PROPOSE("SET before 1", "SETRANGE s 100000000 x", "SET after 1");
+    harness_settle(&s);
+    assert_int_equal(last_kind(), PROPOSAL_EFFECTS);
+    assert_false(exists("before") || exists("after"));
 }
 
 static void test_check_next_script_sees_no_refused_write(void **state)
 {
     (void)state;
-    PROPOSE(LEVEL_4, "SET half 1", "SETRANGE s 100000000 x");
+    PROPOSE("SET half 1", "SETRANGE s 100000000 x");
     assert_int_equal(
         propose_line(s.leader,
                      "EVAL redis.call([[set]],redis.call([[dbsize]]),1) 0", 0),

@@ -27,10 +27,8 @@ __attribute__((format(printf, 1, 0))) static int propose(const char *format,
                                                          unsigned number)
 {
     struct bytes argv[WORDS_MAX];
-    struct proposal p = {.kind = PROPOSAL_COMMAND,
-                         .argv = argv,
-                         .level = LEVEL_4,
-                         .holds_job = holds_job};
+    struct proposal p = {
+        .kind = PROPOSAL_COMMAND, .argv = argv, .holds_job = holds_job};
     char line[1100], *rest;
     uint32_t size;
     void *payload;

@@ -54,8 +54,9 @@ void put_kind(struct node *n, enum link_up_kind kind, uint64_t number,
 void put_ping(struct client *c, uint64_t settled)
 {
     put(c,
-        (struct link_head){
-            .kind = LINK_PING, .flags = LINK_EXTENDED, .number = settled},
+        (struct link_head){.kind = LINK_PING,
+                           .flags = (uint8_t)LINK_EXTENDED | LINK_DETAILED,
+                           .number = settled},
         "");
 }
 
@@ -100,7 +101,6 @@ struct node *open_link(struct node *n)
 {
     buffer_close(&sent);
     last_sequence = 0;
-    upgrade_reached(service_core(n->service), LEVEL_4);
     put_change(n->a, SESSION, STAMP_OPEN, "\"\"");
     if (n->replica.leading) {
         apply(n, 1);

@@ -256,7 +256,6 @@ static void test_link_watch_without_a_session_is_restored(void **state)
 {
     struct node *n = open_leader(state);
 
-    upgrade_reached(service_core(n->service), LEVEL_4);
     put_kind(n, LINK_OPEN, 0, "127.0.0.1:5000");
     put_kind(n, LINK_REQUEST, 0, "WATCH k");
     expect_frame(n->a, LINK_REPLY, OK);
@@ -321,8 +320,8 @@ static void test_link_golden_extended_frames_are_answered(void **state)
     struct node *n = open_link(open_leader(state));
 
     n->replica.memory_max = 0; /* near a limit, batches are declined */
-    upgrade_reached(service_core(n->service), LEVEL_5);
-    put_ping(n->a, 0);
+    put(n->a, (struct link_head){.kind = LINK_PING, .flags = LINK_EXTENDED},
+        "");
     put_kind(n, LINK_BATCH, ++last_sequence,
              "\"\\x02\\x00\\x02\\x00\\x01\\x00\" GET n INCR n SAVE");
     expect_frame(n->a, LINK_REPLY, "*2\r\n$-1\r\n:1\r\n");
@@ -443,13 +442,26 @@ static void test_link_new_leader_of_many_gateways_warns_followers(void **state)
     }
 }
 
-static void test_link_tracking_of_old_gateway_is_rejected(void **state)
+static void test_link_old_gateway_is_rejected(void **state)
 {
-    struct node *n = open_link(open_leader(state));
+    struct node *n = open_leader(state);
 
-    put(n->a, (struct link_head){.kind = LINK_REQUEST, .client = CLIENT},
-        "CLIENT TRACKING ON");
-    expect_frame(n->a, LINK_REPLY, "-ERR CLIENT TRACKING needs a gateway");
+    put(n->a, (struct link_head){.kind = LINK_PING, .flags = LINK_EXTENDED},
+        "");
+    expect(n->a, "-ERR the gateway is too old; upgrade it\r\n");
+    assert_null(n->a->session->gateway_link);
+}
+
+static void test_link_node_is_ready_once_the_level_is_served(void **state)
+{
+    struct node *n = open_below_level(state, 1);
+
+    put_ping(n->a, 0);
+    assert_int_equal(n->a->session->gateway_link->flags & LINK_READY, 0);
+    apply_barrier(n, 5);
+    apply(n, 1);
+    assert_int_equal(n->a->session->gateway_link->flags & LINK_READY,
+                     LINK_READY);
 }
 
 /* An older gateway takes a write that it does not know for a read. */
@@ -475,7 +487,8 @@ static void test_link_unstamped_exec_with_a_write_is_rejected(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(test_link_tracking_of_old_gateway_is_rejected),
+        TEST(test_link_old_gateway_is_rejected),
+        TEST(test_link_node_is_ready_once_the_level_is_served),
         TEST(test_link_unstamped_exec_with_a_write_is_rejected),
         TEST(test_link_overdue_write_stays_before_the_next),
         TEST(test_link_write_after_a_snapshot_is_not_sent),

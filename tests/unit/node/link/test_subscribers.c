@@ -8,8 +8,6 @@ static struct node *open_with_peer(void **state, struct node *leader)
 {
     struct node *n = open_link(open_follower(state));
 
-    upgrade_reached(service_core(leader->service), LEVEL_7);
-    upgrade_reached(service_core(n->service), LEVEL_7);
     meet(leader, n);
     return n;
 }
@@ -123,7 +121,6 @@ static void request(struct node *n, const char *command)
 static void move_after(void **state, const char *command)
 {
     next = open_node(state, 1, OPTIONS(with.face = FACE_STANDALONE));
-    upgrade_reached(service_core(next->service), LEVEL_7);
     put_change(next->a, SESSION, STAMP_OPEN, "\"\"");
     settle(next);
     old = open_with_peer(state, next);
@@ -229,6 +226,25 @@ static void test_link_idle_subscriber_gets_index_without_a_ping(void **state)
                      replica_applied(&n->replica));
 }
 
+/* Consume and confirm the pieces that precede the next frame. Returns their
+ * bytes. */
+static uint64_t take_pieces(struct node *n)
+{
+    struct buffer *output = session_output(n->a->session);
+    uint64_t bytes = 0;
+
+    while (buffer_size(output) > 0 &&
+           buffer_data(output)[0] == LINK_PIECE_DOWN) {
+        uint32_t size = link_decode_down(buffer_data(output)).small;
+
+        expect_frame(n->a, LINK_PIECE_DOWN,
+                     bytes == 0 ? "*3\r\n$9\r\nsubscribe" : "");
+        bytes += size;
+        put_kind(n, LINK_PIECE_READ, size, "");
+    }
+    return bytes;
+}
+
 static void
 test_link_message_between_confirmations_joins_the_reply(void **state)
 {
@@ -241,6 +257,7 @@ test_link_message_between_confirmations_joins_the_reply(void **state)
     struct link_head head = {.kind = LINK_REQUEST, .client = CLIENT};
     uint8_t encoded[LINK_UP_BYTES];
     unsigned n_messages = 1;
+    uint64_t bytes;
 
     link_encode_up(&head, encoded);
     argv[0] = (struct bytes){encoded, sizeof encoded};
@@ -266,14 +283,15 @@ test_link_message_between_confirmations_joins_the_reply(void **state)
         apply_of(n, other, 0);
         confirm_all(n);
     }
+    bytes = take_pieces(n);
     head = link_decode_down(buffer_data(output));
     assert_int_equal(head.number, replica_applied(&n->replica));
     assert_int_equal(
-        head.small,
+        bytes + head.small,
         N * strlen("*3\r\n$9\r\nsubscribe\r\n$1\r\nc\r\n:1\r\n") +
             n_messages *
                 strlen("*3\r\n$7\r\nmessage\r\n$1\r\nc\r\n$1\r\nx\r\n"));
-    expect_frame(n->a, LINK_REPLY, "*3\r\n$9\r\nsubscribe");
+    expect_frame(n->a, LINK_REPLY, "");
 }
 
 static void test_link_long_channel_names_end_the_loop_iteration(void **state)
@@ -299,7 +317,8 @@ static void test_link_long_channel_names_end_the_loop_iteration(void **state)
         confirm_all(n);
     }
     assert_int_equal(stats_of(n).n_channels, N);
-    expect_frame(n->a, LINK_REPLY, "*3\r\n$9\r\nsubscribe");
+    assert_true(take_pieces(n) > 0);
+    expect_frame(n->a, LINK_REPLY, "");
 }
 
 int main(void)

@@ -25,9 +25,7 @@ static void open_node(unsigned n, int64_t error_ms)
     harness_open(&s, 1, n);
     true_base_ms = s.clock_ms - s.now_ms;
     s.clock_ms += (uint64_t)error_ms;
-    for (unsigned id = 2; id <= n; id++) {
-        replica_peer_supports(s.r, id, LEVEL_5);
-    }
+    s.plays_clocks = true;
     harness_connect_all(&s);
     harness_settle(&s);
 }
@@ -132,19 +130,6 @@ static void test_cluster_time_rewind_needs_samples_of_its_term(void **state)
     assert_true(cluster_time_is_far_before(s.r, true_ms() + HOUR_MS));
 }
 
-static void test_cluster_time_old_release_is_not_asked(void **state)
-{
-    (void)state;
-    open_node(3, 0);
-    assert_int_equal(harness_count(&s, 2, WIRE_CLOCK), 1);
-    replica_peer(s.r, 2, false);
-    replica_peer_supports(s.r, 2, LEVEL_4);
-    replica_peer(s.r, 2, true);
-    harness_advance(&s, 500);
-    assert_int_equal(harness_count(&s, 2, WIRE_CLOCK), 1);
-    assert_error(0);
-}
-
 static void propose(const char *line)
 {
     assert_int_equal(propose_line(s.leader, line, leader_clock(s.leader)), 0);
@@ -223,7 +208,6 @@ int main(void)
         TEST(test_cluster_time_agreed_by_a_voter_is_adopted),
         TEST(test_cluster_time_unknown_delays_writes),
         TEST(test_cluster_time_rewind_needs_samples_of_its_term),
-        TEST(test_cluster_time_old_release_is_not_asked),
         TEST(test_cluster_time_rewind_keeps_the_order_of_writes),
         TEST(test_cluster_time_rewind_waits_for_level_5),
         TEST(test_cluster_time_step_of_own_clock_delays_writes),

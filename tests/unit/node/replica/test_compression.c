@@ -27,14 +27,12 @@ static void acknowledge(uint64_t from)
 }
 
 /* Leader; all three logs are equal, and no follower is spare. */
-static void lead(unsigned level_of_3)
+static void lead(void)
 {
     harness_open(&s, 1, 3);
     s.options.segment_bytes = 16 << 20;
     harness_reopen(&s);
     harness_lead(&s);
-    replica_peer_supports(s.r, 2, LEVEL_7);
-    replica_peer_supports(s.r, 3, level_of_3);
     acknowledge(3);
     replication_reset(replica_find_peer(s.r, 3));
     harness_advance(&s, SPARE_DELAY_MS);
@@ -84,7 +82,7 @@ static void expect_lz4_of_values(unsigned n)
 static void test_compression_runs_once_for_all_followers(void **state)
 {
     (void)state;
-    lead(LEVEL_7);
+    lead();
     propose(VALUE_BYTES);
     assert_int_equal(n_compressed_to(2, last_index()), 1);
     assert_int_equal(n_compressed_to(3, last_index()), 1);
@@ -101,7 +99,7 @@ static void test_compression_runs_once_for_all_followers(void **state)
 /* Node 3 is spare while n values are committed. */
 static void expect_spare_gets(unsigned n)
 {
-    lead(LEVEL_7);
+    lead();
     propose(1);
     acknowledge(2);
     acknowledge(3);
@@ -132,27 +130,24 @@ static void test_compression_late_follower_gets_its_own_piece(void **state)
     assert_int_equal(block_bytes_in_use(), 0);
 }
 
-static void test_compression_older_release_gets_plain_entries(void **state)
+static void test_compression_saved_bytes_are_counted(void **state)
 {
     struct replica_status status;
     (void)state;
-    lead(LEVEL_6);
+    lead();
     propose(VALUE_BYTES);
     assert_int_equal(n_compressed_to(2, last_index()), 1);
-    assert_int_equal(n_compressed_to(3, last_index()), 0);
     status = harness_status(&s);
     assert_true(status.link_raw_bytes[1] > VALUE_BYTES);
     assert_in_range(status.link_raw_bytes[1] - status.link_sent_bytes[1],
                     VALUE_BYTES - 100, VALUE_BYTES);
-    assert_true(status.link_sent_bytes[2] > VALUE_BYTES);
-    assert_int_equal(status.link_raw_bytes[2], status.link_sent_bytes[2]);
     harness_close(&s);
 }
 
 static void test_compression_skips_small_and_large_entries(void **state)
 {
     (void)state;
-    lead(LEVEL_7);
+    lead();
     propose(COMPRESSED_RAW_MIN / 2);
     propose(COMPRESSED_RAW_MAX);
     assert_int_equal(n_compressed_to(2, last_index() - 1), 0);
@@ -166,7 +161,7 @@ static void test_compression_option_applies_at_once(void **state)
     struct bytes reply = {zeros, sizeof zeros};
     struct wire_frame f;
     (void)state;
-    lead(LEVEL_7);
+    lead();
     assert_true(compression_for_backup(s.r, reply, &f));
     wire_frame_clear(&f);
     s.options.compresses_links = s.options.compresses_backups = false;
@@ -180,18 +175,16 @@ static void test_compression_option_applies_at_once(void **state)
 /* Another leader may have replaced the entries in between. */
 static void test_compression_piece_is_only_for_its_term_and_range(void **state)
 {
-    const struct replica_peer *peer;
     uint64_t index;
     (void)state;
-    lead(LEVEL_7);
-    peer = replica_find_peer(s.r, 2);
+    lead();
     propose(VALUE_BYTES);
     index = last_index();
-    assert_non_null(compression_find(s.r, peer, index, index));
-    assert_null(compression_find(s.r, peer, index, index - 1));
+    assert_non_null(compression_find(s.r, index, index));
+    assert_null(compression_find(s.r, index, index - 1));
     harness_append(&s, 3, replica_term(s.r) + 1, 0, 0, 0, "", 0, 0);
     assert_int_equal(s.r->compression.n_pieces, 1);
-    assert_null(compression_find(s.r, peer, index, index));
+    assert_null(compression_find(s.r, index, index));
     harness_close(&s);
 }
 
@@ -214,7 +207,7 @@ int main(void)
         cmocka_unit_test(test_compression_runs_once_for_all_followers),
         cmocka_unit_test(test_compression_spare_follower_gets_the_same_pieces),
         cmocka_unit_test(test_compression_late_follower_gets_its_own_piece),
-        cmocka_unit_test(test_compression_older_release_gets_plain_entries),
+        cmocka_unit_test(test_compression_saved_bytes_are_counted),
         cmocka_unit_test(test_compression_skips_small_and_large_entries),
         cmocka_unit_test(test_compression_option_applies_at_once),
         cmocka_unit_test(test_compression_piece_is_only_for_its_term_and_range),

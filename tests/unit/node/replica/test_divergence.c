@@ -223,7 +223,6 @@ static void test_divergence_checkpoint_ignores_a_loading_voter(void **state)
     follow(DIVERGENCE_INTERVAL + 2);
     answer(2, ask(), 0);
     assert_int_equal(ask().as.state.hashes[0].index, 0);
-    replica_peer_supports(s.r, 3, LEVEL_7);
     m.from = 3;
     m.as.fitness.links = (struct bytes){&flags, 1};
     diagnosis_received(s.r, &m);

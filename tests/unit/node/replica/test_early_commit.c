@@ -176,8 +176,8 @@ static void test_early_commit_is_covered_by_reads_and_wait(void **state)
     assert_int_equal(read_status, 0);
 }
 
-/* It would take any index for a committed one. */
-static void test_early_commit_delays_the_answer_to_an_old_node(void **state)
+static void
+test_early_commit_delays_the_answer_to_a_node_without_health(void **state)
 {
     const struct wire_message *m;
 
@@ -293,7 +293,7 @@ int main(void)
         TEST(is_not_offered_with_a_full_voter),
         TEST(needs_a_committed_voter),
         TEST(is_covered_by_reads_and_wait),
-        TEST(delays_the_answer_to_an_old_node),
+        TEST(delays_the_answer_to_a_node_without_health),
         TEST(read_of_a_replaced_entry_succeeds),
         TEST(needs_both_disks),
         TEST(of_an_older_entry_is_ignored),

@@ -140,14 +140,14 @@ static struct follower {
 static struct wire_message announced;
 static uint64_t timeout_now_to;
 
-static void lead(unsigned level)
+static void lead(void)
 {
     memset(followers, 0, sizeof followers);
     announced = harness_message(WIRE_HANDOVER);
     timeout_now_to = 0;
     harness_open(&s, 1, 3);
+    s.plays_loads = true;
     for (uint64_t id = 2; id <= 3; id++) {
-        replica_peer_supports(s.r, id, level);
         followers[id].fitness = (struct wire_fitness){
             .can_help = true, .priority = 100, .is_settled = true};
     }
@@ -274,19 +274,10 @@ static void assert_announced(enum handover_reason reason,
 static void test_handover_every_tenth_probe_fills_a_packet(void **state)
 {
     (void)state;
-    lead(LEVEL_7);
+    lead();
     assert_stays(10 * SECOND);
     assert_in_range(followers[2].n_probes, 85, 115);
     assert_in_range(followers[2].n_large, 9, 12);
-    harness_close(&s);
-}
-
-static void test_handover_peers_of_level_6_get_no_probes(void **state)
-{
-    (void)state;
-    lead(LEVEL_6);
-    assert_stays(5 * SECOND);
-    assert_int_equal(followers[2].n_probes + followers[3].n_probes, 0);
     harness_close(&s);
 }
 
@@ -294,7 +285,7 @@ static void
 test_handover_far_leader_transfers_to_the_highest_priority(void **state)
 {
     (void)state;
-    lead(LEVEL_7);
+    lead();
     followers[2].fitness.priority = 1;
     followers[3].fitness.priority = 2;
     assert_stays(8 * SECOND);
@@ -308,7 +299,7 @@ test_handover_far_leader_transfers_to_the_highest_priority(void **state)
 static void test_handover_one_slow_second_is_ignored(void **state)
 {
     (void)state;
-    lead(LEVEL_7);
+    lead();
     assert_stays(8 * SECOND);
     followers[2].trip_ms = followers[3].trip_ms = 250;
     assert_stays(SECOND / 2);
@@ -323,7 +314,7 @@ static uint64_t run_with_gap(uint64_t gap_ms)
 {
     uint64_t ms;
 
-    lead(LEVEL_7);
+    lead();
     assert_stays(8 * SECOND);
     followers[2].trip_ms = followers[3].trip_ms = 30;
     for (int i = 0; i < 100 && replica_diagnosis(s.r, 1)->slow_ms < 1400; i++) {
@@ -357,7 +348,7 @@ static void
 test_handover_leader_whose_links_break_together_resigns(void **state)
 {
     (void)state;
-    lead(LEVEL_7);
+    lead();
     assert_stays(3 * SECOND);
     reconnect(2);
     assert_stays(SECOND);
@@ -373,7 +364,7 @@ test_handover_leader_whose_links_break_together_resigns(void **state)
 static void test_handover_slow_leader_stays_while_a_voter_asks(void **state)
 {
     (void)state;
-    lead(LEVEL_7);
+    lead();
     followers[2].trip_ms = followers[3].trip_ms = 30;
     followers[3].fitness.tolerated_us = UINT32_MAX;
     assert_stays(10 * SECOND);
@@ -387,7 +378,7 @@ static void
 test_handover_slow_leader_resigns_if_the_transfer_fails(void **state)
 {
     (void)state;
-    lead(LEVEL_7);
+    lead();
     followers[2].trip_ms = followers[3].trip_ms = 30;
     followers[2].lags = followers[3].lags = true;
     driver_submit_barrier(s.r);
@@ -402,7 +393,7 @@ static void test_handover_stuck_leader_resigns_and_abstains(void **state)
 {
     uint64_t term;
     (void)state;
-    lead(LEVEL_7);
+    lead();
     term = replica_term(s.r);
     assert_stays(3 * SECOND);
     followers[2].loses_large = followers[3].loses_large = true;
@@ -420,7 +411,7 @@ static void test_handover_stuck_leader_resigns_and_abstains(void **state)
 static void test_handover_stuck_leader_without_fresh_reports_stays(void **state)
 {
     (void)state;
-    lead(LEVEL_7);
+    lead();
     assert_stays(3 * SECOND);
     followers[2].trip_ms = followers[3].trip_ms = MINUTE;
     followers[2].is_mute = followers[3].is_mute = true;
@@ -437,7 +428,7 @@ static void test_handover_stuck_leader_without_fresh_reports_stays(void **state)
 static void test_handover_with_the_option_off_stays(void **state)
 {
     (void)state;
-    lead(LEVEL_7);
+    lead();
     s.options.replaces_sick_leader = false;
     replica_configure(s.r, &s.options, EVENT_DEBUG);
     assert_stays(3 * SECOND);
@@ -457,7 +448,7 @@ static void test_handover_stuck_leader_resigns_on_request(void **state)
 {
     struct err_info info;
     (void)state;
-    lead(LEVEL_7);
+    lead();
     s.options.replaces_sick_leader = false;
     replica_configure(s.r, &s.options, EVENT_DEBUG);
     followers[2].loses_large = followers[3].loses_large = true;
@@ -474,7 +465,7 @@ static void test_handover_stuck_leader_resigns_on_request(void **state)
 static void test_handover_priority_of_a_restarted_voter_is_ignored(void **state)
 {
     (void)state;
-    lead(LEVEL_7);
+    lead();
     assert_stays(3 * SECOND);
     followers[3].fitness.priority = 101;
     report(3);
@@ -491,7 +482,7 @@ static void
 test_handover_priority_waits_until_the_voter_has_settled(void **state)
 {
     (void)state;
-    lead(LEVEL_7);
+    lead();
     followers[3].fitness.priority = 101;
     followers[3].fitness.is_settled = false;
     assert_stays(5 * SECOND);
@@ -507,7 +498,7 @@ static void test_handover_every_reason_skips_an_unfit_voter(void **state)
 {
     (void)state;
     for (unsigned way = 0; way < 6; way++) {
-        lead(LEVEL_7);
+        lead();
         followers[3].fitness.priority = 1;
         followers[2].is_full = way / 2 == 0;
         followers[2].fitness.has_backlog = way / 2 == 1;
@@ -529,7 +520,7 @@ static void
 test_handover_priority_waits_for_a_voter_that_reaches_all(void **state)
 {
     (void)state;
-    lead(LEVEL_7);
+    lead();
     followers[3].fitness.priority = 101;
     followers[2].is_cut = followers[3].is_cut = true;
     assert_stays(5 * SECOND);
@@ -542,14 +533,13 @@ test_handover_priority_waits_for_a_voter_that_reaches_all(void **state)
 static void test_handover_restarted_voter_ranks_above_priority_0(void **state)
 {
     (void)state;
-    lead(LEVEL_7);
+    lead();
     followers[2].fitness.priority = 0;
     assert_stays(3 * SECOND);
     followers[3].is_mute = true;
     assert_stays(3 * SECOND);
     assert_int_equal(successor_find(s.r, 0, 0).id, 2);
     reconnect(3);
-    replica_peer_supports(s.r, 3, LEVEL_7);
     assert_stays(200);
     assert_false(replica_diagnosis(s.r, 3)->is_known);
     assert_int_equal(replica_transfer(s.r, 0, NULL), 0);
@@ -561,7 +551,7 @@ static void test_handover_restarted_voter_ranks_above_priority_0(void **state)
 static void test_handover_request_for_the_leader_places_it(void **state)
 {
     (void)state;
-    lead(LEVEL_7);
+    lead();
     assert_int_equal(replica_transfer(s.r, 1, NULL), ERR_EXISTS);
     followers[3].fitness.priority = 101;
     assert_stays(5 * SECOND);
@@ -571,7 +561,7 @@ static void test_handover_request_for_the_leader_places_it(void **state)
 static void test_handover_leader_that_commits_nothing_is_stalled(void **state)
 {
     (void)state;
-    lead(LEVEL_7);
+    lead();
     assert_stays(6 * SECOND);
     followers[2].lags = followers[3].lags = true;
     driver_submit_barrier(s.r);
@@ -590,7 +580,7 @@ static void test_handover_leader_that_commits_nothing_is_stalled(void **state)
 static void test_handover_leader_whose_read_hangs_is_replaced(void **state)
 {
     (void)state;
-    lead(LEVEL_7);
+    lead();
     assert_stays(6 * SECOND);
     s.r->apply.reading = true;
     assert_stays(SECOND / 2);
@@ -600,7 +590,6 @@ static void test_handover_leader_whose_read_hangs_is_replaced(void **state)
     harness_close(&s);
 }
 
-/* A report of release 0.7 has no flags. */
 static void
 test_handover_follower_learns_of_a_stall_from_its_leader(void **state)
 {
@@ -647,7 +636,7 @@ static void test_handover_follower_campaigns_after_a_resignation(void **state)
 static void test_handover_stop_waits_for_a_voter_that_has_loaded(void **state)
 {
     (void)state;
-    lead(LEVEL_7);
+    lead();
     followers[2].fitness.is_loading = followers[3].fitness.is_loading = true;
     assert_stays(SECOND);
     replica_drain(s.r, 0);
@@ -663,7 +652,7 @@ static void test_handover_stop_waits_for_a_voter_that_has_loaded(void **state)
 static void test_handover_slow_leader_stays_while_the_others_load(void **state)
 {
     (void)state;
-    lead(LEVEL_7);
+    lead();
     followers[2].fitness.is_loading = followers[3].fitness.is_loading = true;
     followers[2].trip_ms = followers[3].trip_ms = 30;
     assert_stays(10 * SECOND);
@@ -678,7 +667,6 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_handover_rules_give_their_verdicts),
         cmocka_unit_test(test_handover_every_tenth_probe_fills_a_packet),
-        cmocka_unit_test(test_handover_peers_of_level_6_get_no_probes),
         cmocka_unit_test(
             test_handover_far_leader_transfers_to_the_highest_priority),
         cmocka_unit_test(test_handover_one_slow_second_is_ignored),

@@ -79,37 +79,16 @@ static void test_health_of_this_node_is_reported(void **state)
     assert_null(harness_last(&s, 3, WIRE_HEALTH));
 }
 
-static void test_health_small_disk_is_reported_if_understood(void **state)
+static void test_health_small_disk_is_reported(void **state)
 {
     (void)state;
     fault_file_limit_free(20 << 20);
     harness_advance(&s, 100);
     fault_file_limit_free(UINT64_MAX);
-    dialect_learn(s.r, 2, "0.7.0");
-    dialect_learn(s.r, 3, "0.8.0");
-    replica_send_health(s.r, 2, true);
     replica_send_health(s.r, 3, true);
     harness_settle(&s);
-    assert_int_equal(harness_last(&s, 2, WIRE_HEALTH)->as.health.space_bytes,
-                     NOT_FULL);
     assert_in_range(harness_last(&s, 3, WIRE_HEALTH)->as.health.space_bytes,
                     (UINT64_C(1) << 63) + 1, NOT_FULL - 2);
-}
-
-static void test_dialect_ends_with_the_connection(void **state)
-{
-    (void)state;
-    /* Releases 0.8 and 0.9 compare the version of this tree in the same way. */
-    dialect_learn(s.r, 3, CONCORDKV_VERSION);
-    assert_true(dialect_of(s.r, 3) >= DIALECT_0_8);
-    dialect_learn(s.r, 2, "0.10.0-dev");
-    assert_int_equal(dialect_of(s.r, 2), DIALECT_0_8);
-    assert_int_equal(dialect_of(s.r, 0), DIALECT_BASIC);
-    replica_peer(s.r, 2, false);
-    dialect_learn(s.r, 2, "0.8.0");
-    assert_int_equal(dialect_of(s.r, 2), DIALECT_BASIC);
-    replica_peer(s.r, 2, true);
-    assert_int_equal(dialect_of(s.r, 2), DIALECT_BASIC);
 }
 
 static void test_health_report_ends_with_the_connection(void **state)
@@ -213,12 +192,11 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(test_health_writes_since_the_report_take_the_space),
         TEST(test_health_of_this_node_is_reported),
-        TEST(test_dialect_ends_with_the_connection),
         TEST(test_health_report_ends_with_the_connection),
         TEST(test_health_write_for_full_followers_is_rejected),
         TEST(test_health_uncommitted_writes_take_the_space),
         TEST(test_health_full_follower_that_lags_has_no_space),
-        TEST(test_health_small_disk_is_reported_if_understood),
+        TEST(test_health_small_disk_is_reported),
         TEST(test_health_small_followers_limit_the_growth),
         TEST(test_health_disconnected_voter_stores_nothing),
     };

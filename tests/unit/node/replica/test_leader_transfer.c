@@ -107,7 +107,6 @@ static void test_leader_transfer_to_a_loading_node_is_rejected(void **state)
     (void)state;
     harness_open(&s, 1, 3);
     harness_lead(&s);
-    replica_find_peer(s.r, 2)->level = LEVEL_7;
     m.from = 2;
     m.as.fitness.links = (struct bytes){&flags, 1};
     diagnosis_received(s.r, &m);
@@ -313,7 +312,6 @@ static void test_leader_transfer_long_election_submits_nothing(void **state)
     harness_lead(&s);
     term = replica_term(s.r);
     last = raftlog_last_index(s.r->log);
-    replica_peer_supports(s.r, 2, LEVEL_7);
     harness_ack(&s, 2, term, last);
     replica_find_peer(s.r, 2)->probe.trip_us = 900 * 1000;
     assert_int_equal(replica_transfer(s.r, 2, NULL), 0);
@@ -338,7 +336,6 @@ test_leader_transfer_to_a_far_target_awaits_its_request(void **state)
     harness_open(&s, 1, 3);
     harness_lead(&s);
     term = replica_term(s.r);
-    replica_peer_supports(s.r, 2, LEVEL_7);
     first = raftlog_last_index(s.r->log);
     assert_int_equal(replica_transfer(s.r, 2, NULL), 0);
     harness_propose(&s, "k", "v");

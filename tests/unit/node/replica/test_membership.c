@@ -495,8 +495,8 @@ static void test_membership_done_change_needs_a_majority(void **state)
 /* The node returns, has all entries, and has sent no report yet. */
 static void reconnect(uint64_t id)
 {
+    s.plays_loads = true;
     replica_peer(s.r, id, false);
-    replica_peer_supports(s.r, id, LEVEL_7);
     replica_peer(s.r, id, true);
     harness_ack(&s, id, replica_term(s.r), raftlog_last_index(s.r->log));
 }

@@ -405,7 +405,6 @@ static void test_deferred_load_votes_but_campaigns_afterwards(void **state)
     harness_advance(&s, 2000);
     assert_int_equal(harness_count(&s, 0, WIRE_REQUEST_VOTE), 0);
     assert_int_equal(replica_applied(s.r), 0);
-    replica_find_peer(s.r, LEADER)->level = LEVEL_7;
     harness_advance(&s, 500);
     assert_true(replica_diagnosis(s.r, s.options.id)->report.is_loading);
     /* So a leader of release 1.1 does not call it healthy either. */

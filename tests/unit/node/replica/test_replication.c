@@ -23,6 +23,7 @@ static void lead(uint64_t cache_bytes)
     harness_open(&s, 1, 3);
     s.options.segment_bytes = 16 << 20; /* has space for all values at once */
     s.options.cache_bytes = cache_bytes;
+    s.options.compresses_links = false;
     harness_reopen(&s);
     harness_lead(&s);
     harness_ack(&s, 3, replica_term(s.r), raftlog_last_index(s.r->log));

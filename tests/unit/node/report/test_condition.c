@@ -59,7 +59,7 @@ static void test_condition_worst_evidence_is_reported(void **state)
     expect("sick", "large_packets");
 }
 
-/* As on a learner, or for a voter of release 0.6. */
+/* As on a learner. */
 static void test_condition_without_diagnosis_uses_the_summary(void **state)
 {
     (void)state;

@@ -270,13 +270,6 @@ static void test_summary_of_other_release_is_read(void **state)
     old.data = golden_read(__FILE__, "summary-v2", &old.size);
     assert_int_equal(summary_decode(old, &s), 0);
     assert_string_equal(s.limit, "key");
-    /* Release 0.3 has fewer numbers, and no limit at the end. */
-    old.data = golden_read(__FILE__, "summary-v1", &old.size);
-    assert_int_equal(summary_decode(old, &s), 0);
-    assert_int_equal(s.numbers[SUMMARY_uptime_s], UINT64_MAX);
-    assert_string_equal(s.page, "a:1");
-    assert_string_equal(s.limit, "");
-    size -= 1 + strlen("key");
     while (size-- > 0) {
         assert_int_equal(summary_decode((struct bytes){golden, size}, &s),
                          ERR_PROTOCOL);

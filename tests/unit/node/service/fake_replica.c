@@ -7,7 +7,6 @@
 #include "node/replica/cluster_time.h"
 #include "node/replica/compression.h"
 #include "node/replica/diagnosis.h"
-#include "node/replica/dialect.h"
 
 static uint64_t no_time(void *ctx)
 {
@@ -100,11 +99,6 @@ bool leader_has_same_keys(struct leader *l, struct bytes payload,
 {
     (void)payload;
     return index >= l->replica->keys_index;
-}
-
-enum dialect dialect_of(struct replica *r, uint64_t id)
-{
-    return id != 0 && r->has_new_leader ? DIALECT_0_8 : DIALECT_BASIC;
 }
 
 bool leader_lacks_space(struct leader *l)

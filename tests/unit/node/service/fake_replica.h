@@ -66,7 +66,6 @@ struct replica {
     uint64_t index, durable_index;
     uint64_t users_index; /* as leader: of the last change of any user */
     uint64_t keys_index;  /* likewise, of a key that is watched */
-    bool has_new_leader;  /* as follower: the leader checks watches */
     uint64_t transfer_to; /* of the last replica_transfer taken */
     unsigned n_transfers;
     uint64_t compacted; /* index of the snapshot */

@@ -119,7 +119,18 @@ struct node *open_detached(void **state, uint64_t id, uint64_t random,
 
 void attach(struct node *n)
 {
+    assert_int_equal(level_raise(n->replica.machine->store, LEVEL_SERVED), 0);
     service_attach(n->service, &n->replica);
+}
+
+struct node *open_below_level(void **state, uint64_t id)
+{
+    struct node *n =
+        open_detached(state, id, id << 40 | 100,
+                      OPTIONS(with.request_timeout_ms = TIMEOUT_MS));
+    service_attach(n->service, &n->replica);
+    changed(n, 5, 1);
+    return n;
 }
 
 struct node *open_node(void **state, uint64_t id,
@@ -377,6 +388,15 @@ uint64_t frame_id(const struct node *n, unsigned i)
     return frame(n, i, 1, WIRE_FORWARD)->as.forward.request_id;
 }
 
+unsigned count_frames(const struct node *n, enum wire_type type)
+{
+    unsigned count = 0;
+    for (unsigned i = 0; i < n->replica.n_frames; i++) {
+        count += n->replica.frames[i].m.type == type;
+    }
+    return count;
+}
+
 void deliver(const struct node *from, unsigned i, struct node *to)
 {
     const struct fake_frame *f = &from->replica.frames[i];
@@ -415,8 +435,6 @@ void exchange_notes(struct node *one, struct node *other)
 
 void meet(struct node *one, struct node *other)
 {
-    upgrade_reached(service_core(one->service), LEVEL_4);
-    upgrade_reached(service_core(other->service), LEVEL_4);
     one->events.peer(one->events.ctx, other->replica.id, true);
     other->events.peer(other->events.ctx, one->replica.id, true);
     exchange_notes(one, other);

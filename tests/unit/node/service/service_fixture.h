@@ -72,6 +72,8 @@ struct node *open_with_password(void **state, uint64_t id,
 struct node *open_detached(void **state, uint64_t id, uint64_t random,
                            struct service_options options);
 void attach(struct node *n);
+/* Open a node whose store is still at LEVEL_MIN. Node 1 leads. */
+struct node *open_below_level(void **state, uint64_t id);
 /* What the replica reports of its term and leader; 0: it knows none. */
 void changed(struct node *n, uint64_t term, uint64_t leader_id);
 /* Another leads from now on, in the next term. */
@@ -129,9 +131,11 @@ const struct wire_message *last_frame(const struct node *n, uint64_t to,
                                       enum wire_type type);
 /* The request id of frame i, a write that was forwarded to node 1. */
 uint64_t frame_id(const struct node *n, unsigned i);
+/* How many frames of this type the node has sent. */
+unsigned count_frames(const struct node *n, enum wire_type type);
 /* Deliver frame i of one node to another. */
 void deliver(const struct node *from, unsigned i, struct node *to);
-/* Connect two nodes at LEVEL_4, and exchange their notes. */
+/* Connect two nodes, and exchange their notes. */
 void meet(struct node *one, struct node *other);
 /* Run the timers that are due and deliver notes, until there are no more. */
 void exchange_notes(struct node *one, struct node *other);

@@ -95,6 +95,14 @@ static uint64_t io_now_ms(void *ctx)
     return world->now_ms;
 }
 
+static uint64_t io_queued_bytes(void *ctx, uint64_t to, enum wire_lane lane)
+{
+    (void)ctx;
+    (void)to;
+    (void)lane;
+    return 0;
+}
+
 static uint64_t io_random(void *ctx)
 {
     (void)ctx;
@@ -663,16 +671,18 @@ static void world_open(uint64_t seed)
     io.now_ms = io_now_ms;
     io.clock_ms = io_now_ms;
     io.random = io_random;
+    io.queued_bytes = io_queued_bytes;
     options.request_timeout_ms = TIMEOUT_MS;
     for (unsigned i = 0; i < N_NODES; i++) {
         struct node *n = &world->nodes[i];
         fake_open(&n->replica, i + 1);
-        /* Node 3 doubts all watches as leader, and node 1 has old leaders. */
+        /* Node 3 doubts all watches as leader. */
         n->replica.keys_index = i == 2 ? UINT64_MAX : 0;
-        n->replica.has_new_leader = i > 0;
         assert_int_equal(service_new(&options, &io, local, NULL, &n->service),
                          0);
         service_events(n->service, &n->events);
+        assert_int_equal(level_raise(n->replica.machine->store, LEVEL_SERVED),
+                         0);
         service_attach(n->service, &n->replica);
         for (unsigned j = 0; j < N_NODES; j++) {
             world->connected[i][j] = true;

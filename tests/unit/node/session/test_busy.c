@@ -8,12 +8,6 @@
 
 enum { TERM = 5 }; /* of the fixture */
 
-static struct node *at_level_4(struct node *n)
-{
-    upgrade_reached(service_core(n->service), LEVEL_4);
-    return n;
-}
-
 static void pass_in_steps(struct node *n, uint64_t ms)
 {
     for (uint64_t i = 0; i < ms; i += BUSY_WORK_MS) {
@@ -142,7 +136,7 @@ static void test_busy_scripts_of_gone_clients_are_dropped(void **state)
     expect(n->b, OK BUSY BUSY);
 }
 
-static void test_busy_leader_reports_only_from_level_4(void **state)
+static void test_busy_leader_reports_its_work(void **state)
 {
     struct node *n = open_leader(state);
 
@@ -151,16 +145,14 @@ static void test_busy_leader_reports_only_from_level_4(void **state)
     n->replica.n_members = 2;
     fake_pause_trial(&n->replica, 70);
     pass(n, BUSY_WORK_MS);
-    assert_int_equal(n->replica.n_frames, 0);
-    pass(at_level_4(n), BUSY_WORK_MS);
     assert_int_equal(n->replica.n_frames, 1);
     assert_int_equal(last_frame(n, 2, WIRE_BUSY)->as.busy.work_ms, 70);
 }
 
 static void test_busy_follower_refuses_what_the_leader_drops(void **state)
 {
-    struct node *leader = at_level_4(open_leader(state));
-    struct node *n = at_level_4(open_follower(state));
+    struct node *leader = open_leader(state);
+    struct node *n = open_follower(state);
 
     submit(n->a, SCRIPT);
     submit(n->b, "SET k v");
@@ -183,7 +175,7 @@ static void test_busy_follower_refuses_what_the_leader_drops(void **state)
 
 static void test_busy_recall_of_an_earlier_term_is_ignored(void **state)
 {
-    struct node *n = at_level_4(open_follower(state));
+    struct node *n = open_follower(state);
 
     submit(n->a, "SET k v");
     elect(n, 3);
@@ -195,7 +187,7 @@ static void test_busy_recall_of_an_earlier_term_is_ignored(void **state)
 
 static void test_busy_follower_recalls_for_a_gone_client_once(void **state)
 {
-    struct node *n = at_level_4(open_follower(state));
+    struct node *n = open_follower(state);
 
     submit(n->a, SCRIPT);
     hang_up(n->a);
@@ -205,16 +197,6 @@ static void test_busy_follower_recalls_for_a_gone_client_once(void **state)
                      frame_id(n, 0));
     hear_recalled(n, frame_id(n, 0), TERM);
     assert_int_equal(service_pending(n->service), 0);
-}
-
-static void test_busy_old_leader_gets_no_recall(void **state)
-{
-    struct node *n = open_follower(state);
-
-    submit(n->a, SCRIPT);
-    pass(n, TIMEOUT_MS);
-    expect_prefix(n->a, "-UNKNOWN");
-    assert_int_equal(n->replica.n_frames, 1);
 }
 
 static void test_busy_read_of_a_follower_waits(void **state)
@@ -265,11 +247,10 @@ int main(void)
         TEST(test_busy_queued_write_is_refused_with_later_ones),
         TEST(test_busy_queued_write_is_never_unknown),
         TEST(test_busy_scripts_of_gone_clients_are_dropped),
-        TEST(test_busy_leader_reports_only_from_level_4),
+        TEST(test_busy_leader_reports_its_work),
         TEST(test_busy_follower_refuses_what_the_leader_drops),
         TEST(test_busy_recall_of_an_earlier_term_is_ignored),
         TEST(test_busy_follower_recalls_for_a_gone_client_once),
-        TEST(test_busy_old_leader_gets_no_recall),
         TEST(test_busy_read_of_a_follower_waits),
         TEST(test_busy_node_answers_what_needs_no_store),
         TEST(test_busy_follower_keeps_its_subscribers),

@@ -65,7 +65,7 @@ static void test_forward_no_leader_writes_wait(void **state)
     assert_int_equal(n->replica.n_frames, 0);
     n->replica.cut = 0;
     n->events.peer(n->events.ctx, 1, true);
-    assert_int_equal(n->replica.n_frames, 1);
+    assert_int_equal(count_frames(n, WIRE_FORWARD), 1);
 }
 
 static void test_forward_invalid_write_is_answered(void **state)
@@ -310,9 +310,10 @@ static bool may_skip_log(struct node *n, unsigned i)
     bool may;
     decode_entry(n, i, &p);
     may = service_leader(n->service)->events.may_skip_log(n->events.ctx, &p);
-    p.origin = 2;
-    assert_false(
-        service_leader(n->service)->events.may_skip_log(n->events.ctx, &p));
+    p.origin = 2; /* that node decides, unless a token must be stored */
+    assert_int_equal(
+        service_leader(n->service)->events.may_skip_log(n->events.ctx, &p),
+        p.trial.token.size == 0);
     proposal_clear(&p);
     return may;
 }
@@ -333,17 +334,6 @@ static void test_forward_script_in_company_needs_an_entry(void **state)
     assert_false(may_skip_log(n, 1));
     pipeline(n->b, "MULTI", SCRIPT, "PUBLISH c m", "EXEC");
     assert_false(may_skip_log(n, 2));
-}
-
-static void test_forward_other_node_needs_no_entry_from_level_4(void **state)
-{
-    struct node *n = open_leader(state);
-    const struct proposal p = {.kind = PROPOSAL_COMMAND, .origin = 2};
-    assert_false(
-        service_leader(n->service)->events.may_skip_log(n->events.ctx, &p));
-    upgrade_reached(service_core(n->service), LEVEL_4);
-    assert_true(
-        service_leader(n->service)->events.may_skip_log(n->events.ctx, &p));
 }
 
 /* Returns the status of the receipt. */
@@ -427,7 +417,6 @@ int main(void)
         TEST(test_forward_script_after_a_write_needs_no_entry),
         TEST(test_forward_script_in_company_needs_an_entry),
         TEST(test_forward_unlogged_script_is_answered_once),
-        TEST(test_forward_other_node_needs_no_entry_from_level_4),
         TEST(test_forward_unlogged_result_gets_a_receipt),
         TEST(test_forward_unlogged_result_of_another_term_is_ignored),
         TEST(test_forward_unlogged_result_after_a_read_needs_an_entry),

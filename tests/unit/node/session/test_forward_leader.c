@@ -33,10 +33,12 @@ static void test_forward_reconnect_leader_drops_repetitions(void **state)
     submit(f->a, "INCR n");
     f->replica.cut = 0;
     f->events.peer(f->events.ctx, 1, true);
-    assert_int_equal(f->replica.n_frames, 9);
-    for (unsigned i = 4; i < 9; i++) {
-        assert_int_equal(frame_id(f, i), frame_id(f, 0) + i - 4);
-        deliver(f, i, l);
+    assert_int_equal(count_frames(f, WIRE_FORWARD), 9);
+    for (unsigned i = 4, n_sent = 0; i < f->replica.n_frames; i++) {
+        if (f->replica.frames[i].m.type == WIRE_FORWARD) {
+            assert_int_equal(frame_id(f, i), frame_id(f, 0) + n_sent++);
+            deliver(f, i, l);
+        }
     }
     assert_int_equal(l->replica.n_entries, 5);
     assert_int_equal(l->replica.n_frames, 0); /* silently */

@@ -220,7 +220,7 @@ static void test_admission_node_below_the_level_is_rejected(void **state)
     other.levels = (struct handshake_levels){4, 3}; /* a cap does not count */
     assert_int_equal(check(""), HANDSHAKE_ACCEPTED);
     other.levels.supported = 3;
-    assert_int_equal(check("the cluster has level 4"), HANDSHAKE_VERSION);
+    assert_int_equal(check("the cluster needs level 4"), HANDSHAKE_VERSION);
     other.cluster_id[0] = 0; /* it is empty */
     assert_int_equal(check("node 2 supports"), HANDSHAKE_VERSION);
 }
