@@ -426,10 +426,12 @@ static void write_done(void *arg)
 }
 
 /* On a slow link, repeated requests would fill it with copies: wait twice as
- * long as this chunk has taken. */
+ * long as this chunk has taken. The wait falls slowly, because a copy from
+ * another node can arrive just before a chunk. */
 static void chunk_arrived(struct fetch *f, uint64_t now_ms)
 {
-    uint64_t ms = 2 * (now_ms - f->arrived_ms);
+    uint64_t ms =
+        number_max(2 * (now_ms - f->arrived_ms), f->timeout_ms / 4 * 3);
     ms = ms > SNAPSHOT_FETCH_TIMEOUT_MS ? ms : SNAPSHOT_FETCH_TIMEOUT_MS;
     f->timeout_ms = ms < TIMEOUT_MS_MAX ? ms : TIMEOUT_MS_MAX;
     f->arrived_ms = now_ms;
@@ -466,7 +468,10 @@ void fetch_chunk(struct snapshots *s, const struct wire_message *m, void *block)
     f->n_requested--;
     f->refused_by = 0;
     f->leader_refused = false;
-    f->source = m->from; /* a slow one was taken for lost */
+    /* The first node that answers gets all requests, because the chunks of two
+     * would arrive out of order. It may be a slow one that was taken for lost.
+     */
+    f->source = f->flowing ? f->source : m->from;
     chunk_arrived(f, snapshots_now_ms(s));
     chunk->range = m->as.snapshot.range;
     compaction_fetched(
