@@ -10,6 +10,14 @@
 
 enum { MAGIC_SIZE = 8, CHECKSUM_SIZE = 8 };
 
+/* On amd64, some builds of the library have variants that choose the widest
+ * vectors of the processor. Their results are the same. NULL: it has none. */
+extern __typeof__(XXH3_64bits_withSeed) XXH3_64bits_withSeed_dispatch
+    __attribute__((weak));
+extern __typeof__(XXH3_128bits_withSeed) XXH3_128bits_withSeed_dispatch
+    __attribute__((weak));
+#define FASTEST(name) (name##_dispatch != NULL ? name##_dispatch : name)
+
 struct checksum_stream {
     XXH3_state_t *state; /* allocated by the library, which aligns it */
 };
@@ -22,7 +30,7 @@ static struct checksum128 from_xxh(XXH128_hash_t hash)
 
 uint64_t checksum(const void *data, size_t size, uint64_t seed)
 {
-    return XXH3_64bits_withSeed(data, size, seed);
+    return FASTEST(XXH3_64bits_withSeed)(data, size, seed);
 }
 
 /* Whether the checksum is right with this version in place of the one found. */
@@ -74,7 +82,7 @@ int checksum_open(const void *data, size_t size, const void *magic,
 
 struct checksum128 checksum128(const void *data, size_t size, uint64_t seed)
 {
-    return from_xxh(XXH3_128bits_withSeed(data, size, seed));
+    return from_xxh(FASTEST(XXH3_128bits_withSeed)(data, size, seed));
 }
 
 struct checksum_stream *checksum_stream_new(uint64_t seed)

@@ -68,6 +68,26 @@ static void test_checksum_stream_in_any_pieces_equals_whole(void **state)
     checksum_stream_free(NULL);
 }
 
+/* A stream never uses the variants for wide vectors. */
+static void test_checksum_of_any_size_equals_stream(void **state)
+{
+    uint8_t data[4200];
+
+    (void)state;
+    fill(data, sizeof data);
+    for (size_t size = 0; size < sizeof data; size++) {
+        uint64_t seed = size % 3 * UINT64_C(0x7e3779b97f4a7c15);
+        struct checksum_stream *s = checksum_stream_new(seed);
+
+        assert_non_null(s);
+        checksum_stream_add(s, data + 1, size);
+        assert_true(checksum_stream_64(s) == checksum(data + 1, size, seed));
+        assert_true(checksum128_equal(checksum_stream_128(s),
+                                      checksum128(data + 1, size, seed)));
+        checksum_stream_free(s);
+    }
+}
+
 static void test_checksum_open_checks_each_byte(void **state)
 {
     uint8_t data[8 + 4 + 3 + 8] = "CKVtest\n";
@@ -106,6 +126,7 @@ int main(void)
         cmocka_unit_test(test_checksum_of_empty_input_equals_published_value),
         cmocka_unit_test(test_checksum_with_any_bit_flipped_differs),
         cmocka_unit_test(test_checksum_stream_in_any_pieces_equals_whole),
+        cmocka_unit_test(test_checksum_of_any_size_equals_stream),
         cmocka_unit_test(test_checksum_open_checks_each_byte),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
