@@ -1,5 +1,6 @@
 #include "node/command/hll.h"
 
+#include <endian.h>
 #include <math.h>
 #include <string.h>
 
@@ -99,22 +100,47 @@ bool hll_get_cached(struct bytes value, int64_t *count)
     return true;
 }
 
-/* Read the three bytes that contain register i as one number. Each such group
- * holds four registers of 6 bits. */
+/* The offset of the three bytes that contain register i. Each such group holds
+ * four registers of 6 bits. */
+static size_t group_at(size_t i)
+{
+    return HLL_HEAD_SIZE + i / 4 * 3;
+}
+
 static uint32_t dense_group(struct bytes value, size_t i)
 {
-    const uint8_t *at = value.data + HLL_HEAD_SIZE + i / 4 * 3;
+    const uint8_t *at = value.data + group_at(i);
 
     return at[0] | (uint32_t)at[1] << 8 | (uint32_t)at[2] << 16;
+}
+
+static unsigned dense_register(struct bytes value, size_t i)
+{
+    return dense_group(value, i) >> i % 4 * REGISTER_BITS & REGISTER_MASK;
 }
 
 bool hll_dense_lacks(struct bytes value, struct bytes element)
 {
     uint64_t hash = hash_of(element);
-    size_t i = hash % HLL_REGISTERS;
 
-    return (dense_group(value, i) >> i % 4 * REGISTER_BITS & REGISTER_MASK) <
-           rank_of(hash);
+    return dense_register(value, hash % HLL_REGISTERS) < rank_of(hash);
+}
+
+struct run {
+    size_t n; /* registers */
+    unsigned value;
+};
+
+static inline struct run get_run(struct byte_reader *r)
+{
+    unsigned code = byte_get_u8(r), n = code % RUN_SHORT_MAX;
+
+    if ((code & RUN_OF_VALUE) != 0) {
+        return (struct run){code % RUN_OF_VALUE_MAX + 1,
+                            code / RUN_OF_VALUE_MAX % RUN_VALUE_MAX + 1};
+    }
+    return (struct run){
+        ((code & RUN_LONG) != 0 ? n << 8 | byte_get_u8(r) : n) + 1, 0};
 }
 
 static bool merge_sparse(struct hll *h, struct bytes runs)
@@ -123,23 +149,42 @@ static bool merge_sparse(struct hll *h, struct bytes runs)
     size_t at = 0;
 
     while (byte_left(&r) > 0) {
-        unsigned code = byte_get_u8(&r), value = 0, n = code % RUN_SHORT_MAX;
+        struct run run = get_run(&r);
 
-        if ((code & RUN_OF_VALUE) != 0) {
-            value = code / RUN_OF_VALUE_MAX % RUN_VALUE_MAX + 1;
-            n = code % RUN_OF_VALUE_MAX;
-        } else if ((code & RUN_LONG) != 0) {
-            n = n << 8 | byte_get_u8(&r);
-        }
-        if (r.failed || at + n >= HLL_REGISTERS) {
+        if (r.failed || at + run.n > HLL_REGISTERS) {
             return false;
         }
-        for (size_t i = 0; value > 0 && i <= n; i++) {
-            (void)raise_to(&h->registers[at + i], value);
+        for (size_t i = 0; run.value > 0 && i < run.n; i++) {
+            (void)raise_to(&h->registers[at + i], run.value);
         }
-        at += n + 1;
+        at += run.n;
     }
     return at == HLL_REGISTERS;
+}
+
+/* The loops have constant lengths, so that the compiler uses vectors. */
+static void merge_dense(struct hll *h, struct bytes value)
+{
+    enum { BLOCK = 1024 };
+
+    for (size_t at = 0; at < HLL_REGISTERS; at += BLOCK) {
+        uint32_t words[BLOCK / 4];
+        const uint8_t *registers = (const uint8_t *)words;
+
+        /* Begin a byte early, which cannot pass the end of the value. */
+        for (size_t i = 0; i < BLOCK / 4; i++) {
+            memcpy(&words[i], value.data + group_at(at + 4 * i) - 1, 4);
+        }
+        for (size_t i = 0; i < BLOCK / 4; i++) {
+            uint32_t w = le32toh(words[i]);
+
+            words[i] = htole32((w >> 8 & 0x3f) | (w >> 6 & 0x3f00) |
+                               (w >> 4 & 0x3f0000) | (w >> 2 & 0x3f000000));
+        }
+        for (size_t i = 0; i < BLOCK; i++) {
+            (void)raise_to(&h->registers[at + i], registers[i]);
+        }
+    }
 }
 
 bool hll_merge(struct hll *h, struct bytes value)
@@ -148,13 +193,7 @@ bool hll_merge(struct hll *h, struct bytes value)
         return merge_sparse(h, bytes_after(value, HLL_HEAD_SIZE));
     }
     h->is_dense = true;
-    for (size_t i = 0; i < HLL_REGISTERS; i += 4) {
-        uint32_t group = dense_group(value, i);
-
-        for (size_t k = 0; k < 4; k++, group >>= REGISTER_BITS) {
-            (void)raise_to(&h->registers[i + k], group & REGISTER_MASK);
-        }
-    }
+    merge_dense(h, value);
     return true;
 }
 
@@ -178,6 +217,22 @@ static size_t run_length(const uint8_t *registers, size_t at)
     return end - at;
 }
 
+/* Returns the number of bytes: at most 2, and 0 for an empty run. */
+static size_t put_run(uint8_t *out, struct run run)
+{
+    size_t size = 0, n = run.n - 1;
+
+    if (run.value > 0) {
+        out[size++] = (uint8_t)(RUN_OF_VALUE | (run.value - 1) << 2 | n);
+    } else if (run.n > 0) {
+        if (run.n > RUN_SHORT_MAX) {
+            out[size++] = (uint8_t)(RUN_LONG | n >> 8);
+        }
+        out[size++] = (uint8_t)n;
+    }
+    return size;
+}
+
 /* Write the registers in the sparse encoding. Returns the size including the
  * header, or 0 if the registers need the dense encoding. */
 static size_t encode_sparse(const uint8_t *registers, uint8_t *out)
@@ -185,17 +240,10 @@ static size_t encode_sparse(const uint8_t *registers, uint8_t *out)
     size_t size = HLL_HEAD_SIZE;
 
     for (size_t at = 0, n; at < HLL_REGISTERS; at += n) {
-        size_t value = registers[at];
+        unsigned value = registers[at];
 
         n = run_length(registers, at);
-        if (value > 0) {
-            out[size++] = (uint8_t)(RUN_OF_VALUE | (value - 1) << 2 | (n - 1));
-        } else {
-            if (n > RUN_SHORT_MAX) {
-                out[size++] = (uint8_t)(RUN_LONG | (n - 1) >> 8);
-            }
-            out[size++] = (uint8_t)(n - 1);
-        }
+        size += put_run(out + size, (struct run){n, value});
         if (value > RUN_VALUE_MAX || size > SPARSE_SIZE_MAX) {
             return 0;
         }
@@ -212,18 +260,113 @@ static void encode_dense(const uint8_t *registers, uint8_t *out)
     }
 }
 
+static void put_head(uint8_t *out, bool is_dense)
+{
+    memset(out, 0, HLL_HEAD_SIZE);
+    memcpy(out, magic, sizeof magic);
+    out[ENCODING_AT] = is_dense ? ENCODING_DENSE : ENCODING_SPARSE;
+    out[HLL_HEAD_SIZE - 1] = STALE;
+}
+
 struct bytes hll_encode(const struct hll *h, uint8_t out[HLL_DENSE_SIZE])
 {
     size_t size = h->is_dense ? 0 : encode_sparse(h->registers, out);
 
-    memset(out, 0, HLL_HEAD_SIZE);
-    memcpy(out, magic, sizeof magic);
-    out[ENCODING_AT] = size > 0 ? ENCODING_SPARSE : ENCODING_DENSE;
-    out[HLL_HEAD_SIZE - 1] = STALE;
+    put_head(out, size == 0);
     if (size == 0) {
         encode_dense(h->registers, out + HLL_HEAD_SIZE);
     }
     return (struct bytes){out, size > 0 ? size : HLL_DENSE_SIZE};
+}
+
+/* ---- changes without decoding ---- */
+
+void hll_dense_add(uint8_t value[HLL_DENSE_SIZE], struct bytes element)
+{
+    const struct bytes old = {value, HLL_DENSE_SIZE};
+    uint64_t hash = hash_of(element);
+    size_t i = hash % HLL_REGISTERS;
+    unsigned before = dense_register(old, i), rank = rank_of(hash);
+
+    if (before < rank) {
+        uint32_t group = htole32(dense_group(old, i) +
+                                 ((rank - before) << i % 4 * REGISTER_BITS));
+
+        memcpy(value + group_at(i), &group, 3);
+        put_head(value, true);
+    }
+}
+
+struct walk {
+    struct byte_reader reader;
+    struct run run; /* the last one read */
+    size_t end;     /* the register after it */
+};
+
+/* Read the next run. False if there is none, or if encode_sparse would write it
+ * in another way. */
+static inline bool step(struct walk *w)
+{
+    const uint8_t *from = w->reader.at;
+    struct run last = w->run;
+
+    w->run = get_run(&w->reader);
+    w->end += w->run.n;
+    return !w->reader.failed &&
+           (w->reader.at == from + 1 || w->run.n > RUN_SHORT_MAX) &&
+           (w->run.value != last.value ||
+            (last.value > 0 && last.n == RUN_OF_VALUE_MAX));
+}
+
+struct bytes hll_sparse_add(struct bytes value, struct bytes element,
+                            uint8_t out[HLL_DENSE_SIZE])
+{
+    const struct bytes none = {NULL, 0};
+    struct walk found, w = {byte_reader(value.data + HLL_HEAD_SIZE,
+                                        value.size - HLL_HEAD_SIZE),
+                            {0, RANK_MAX},
+                            0};
+    uint64_t hash = hash_of(element);
+    size_t i = hash % HLL_REGISTERS, n_before, n_after, size;
+    unsigned rank = rank_of(hash), value_before;
+    struct byte_reader next;
+
+    do {
+        value_before = w.run.value;
+        size = (size_t)(w.reader.at - value.data);
+        if (!step(&w)) {
+            return none;
+        }
+    } while (w.end <= i);
+    found = w;
+    while (w.end < HLL_REGISTERS) {
+        if (!step(&w)) {
+            return none;
+        }
+    }
+    if (w.end > HLL_REGISTERS || byte_left(&w.reader) > 0 ||
+        value.size > SPARSE_SIZE_MAX) {
+        return none;
+    }
+    if (found.run.value >= rank) {
+        return value;
+    }
+    n_after = found.end - i - 1;
+    n_before = found.run.n - n_after - 1;
+    next = found.reader;
+    if (found.run.value > 0 || rank > RUN_VALUE_MAX ||
+        (n_before == 0 && value_before == rank) ||
+        (n_after == 0 && get_run(&next).value == rank)) {
+        return none;
+    }
+    memcpy(out, value.data, size);
+    put_head(out, false);
+    size += put_run(out + size, (struct run){n_before, 0});
+    size += put_run(out + size, (struct run){1, rank});
+    size += put_run(out + size, (struct run){n_after, 0});
+    memcpy(out + size, found.reader.at, byte_left(&found.reader));
+    size += byte_left(&found.reader);
+    return size <= SPARSE_SIZE_MAX ? (struct bytes){out, size} : none;
 }
 
 /* ---- the estimate. IEEE 754 defines the result of sqrt. ---- */
@@ -269,6 +412,7 @@ int64_t hll_count(const struct hll *h)
     uint32_t parts[4][REGISTER_MASK + 1] = {{0}}, *n_with = parts[0];
     double sum, count;
 
+#pragma GCC unroll 8
     for (size_t i = 0; i < HLL_REGISTERS; i++) {
         parts[i % 4][h->registers[i]]++;
     }

@@ -40,6 +40,15 @@ bool hll_get_cached(struct bytes value, int64_t *count);
 /* Whether adding the element would change a dense value. */
 bool hll_dense_lacks(struct bytes value, struct bytes element);
 
+/* These two give the same bytes as hll_merge, hll_add and hll_encode, but are
+ * faster. If no register changes, no byte does. */
+void hll_dense_add(uint8_t value[HLL_DENSE_SIZE], struct bytes element);
+/* The result is `value` if nothing changes, or else points into `out`. It is
+ * empty if the value must be decoded: it is corrupt, has other runs than
+ * hll_encode writes, or the change does not merely split a run of zeros. */
+struct bytes hll_sparse_add(struct bytes value, struct bytes element,
+                            uint8_t out[HLL_DENSE_SIZE]);
+
 /* Merge an encoded HyperLogLog into h. Returns false if its sparse encoding is
  * corrupt; h may then be partly changed. */
 bool hll_merge(struct hll *h, struct bytes value);

@@ -3,12 +3,23 @@
  * Redis has cached in an imported value. */
 #include "node/command/elements.h"
 #include "node/command/hll.h"
+#include "util/checksum.h"
 
 enum {
     PASS_WORK = 256, /* the units of work for one pass over all registers */
     /* PFMERGE with more arguments first runs in a trial (bound.h). */
-    SHORT_MERGE_MAX = 256
+    SHORT_MERGE_MAX = 256,
+    COUNTED_SLOTS = 32
 };
+
+/* The last values that PFCOUNT has counted outside the log, by the hash of
+ * their keys. A count is used only for a value with the same bytes, so no
+ * change of the store must invalidate it. Thread: the loop. */
+static struct counted {
+    int64_t count;
+    size_t size;
+    uint8_t value[HLL_DENSE_SIZE];
+} counted[COUNTED_SLOTS];
 
 static const char error_corrupt[] = "INVALIDOBJ Corrupted HLL object detected";
 
@@ -28,17 +39,31 @@ static bool find(struct command_env *env, struct bytes key,
     return true;
 }
 
-/* Merge the value of `item` into h; NULL stands for an absent key. Returns
- * false after writing an error reply. */
-static bool merge(struct command_env *env, struct hll *h,
-                  const struct store_item *item, struct buffer *reply)
+/* Count the work of reading the registers of `item`; NULL stands for an absent
+ * key. Limits depend on it, so it also counts if the value is not decoded.
+ * Returns false after writing an error reply. */
+static bool may_read(struct command_env *env, const struct store_item *item,
+                     struct buffer *reply)
 {
     uint64_t work = item != NULL ? PASS_WORK : COMMAND_WORK_SEARCH;
 
     store_pace(env->store, work);
-    return command_may_work(env, work, reply) &&
-           (item == NULL || hll_merge(h, store_item_value(item)) ||
-            command_accept(error_corrupt, reply));
+    return command_may_work(env, work, reply);
+}
+
+/* Merge the value of `item`, if any, into h. Returns false after writing an
+ * error reply. */
+static bool decode(struct hll *h, const struct store_item *item,
+                   struct buffer *reply)
+{
+    return item == NULL || hll_merge(h, store_item_value(item)) ||
+           command_accept(error_corrupt, reply);
+}
+
+static bool merge(struct command_env *env, struct hll *h,
+                  const struct store_item *item, struct buffer *reply)
+{
+    return may_read(env, item, reply) && decode(h, item, reply);
 }
 
 /* Merge the keys from argv[1] on. *first is the item of argv[1]. */
@@ -57,17 +82,24 @@ static bool merge_keys(struct command_env *env, struct hll *h, uint32_t argc,
     return true;
 }
 
-/* Store h as the value of a key, and keep the key's expiry. `item` is the
- * current item of the key, or NULL if the key is new. */
+/* Store the value of a key, and keep the key's expiry. `item` is the current
+ * item of the key, or NULL if the key is new. */
+static bool save_value(struct command_env *env, struct bytes key,
+                       const struct store_item *item, struct bytes value,
+                       struct buffer *reply)
+{
+    return command_set_string(env, key, value,
+                              item != NULL ? store_item_expire_ms(item) : 0,
+                              "pfadd", reply);
+}
+
 static bool save(struct command_env *env, struct bytes key,
                  const struct store_item *item, const struct hll *h,
                  struct buffer *reply)
 {
     uint8_t value[HLL_DENSE_SIZE];
 
-    return command_set_string(env, key, hll_encode(h, value),
-                              item != NULL ? store_item_expire_ms(item) : 0,
-                              "pfadd", reply);
+    return save_value(env, key, item, hll_encode(h, value), reply);
 }
 
 static void pace_element(struct command_env *env, struct bytes element)
@@ -83,34 +115,79 @@ void command_effects_pfadd(uint32_t argc, const struct bytes *argv,
     effects->growth.bytes = HLL_DENSE_SIZE;
 }
 
+/* Most elements do not change a large HyperLogLog. It is then not copied. */
+static void add_to_dense(struct command_env *env, const struct store_item *item,
+                         uint32_t argc, const struct bytes *argv,
+                         struct buffer *reply)
+{
+    uint8_t value[HLL_DENSE_SIZE];
+    uint32_t i = 2;
+
+    while (i < argc && !hll_dense_lacks(store_item_value(item), argv[i])) {
+        pace_element(env, argv[i++]);
+    }
+    if (i == argc) {
+        resp_integer(reply, 0);
+        return;
+    }
+    if (!may_read(env, item, reply)) {
+        return;
+    }
+    memcpy(value, store_item_value(item).data, sizeof value);
+    for (; i < argc; i++) {
+        pace_element(env, argv[i]);
+        hll_dense_add(value, argv[i]);
+    }
+    if (save_value(env, argv[1], item, (struct bytes){value, sizeof value},
+                   reply)) {
+        resp_integer(reply, 1);
+    }
+}
+
+/* Returns false, without a reply, if the value must be decoded. */
+static bool add_to_sparse(struct command_env *env, struct bytes key,
+                          const struct store_item *item, struct bytes element,
+                          struct buffer *reply)
+{
+    uint8_t out[HLL_DENSE_SIZE];
+    struct bytes value = hll_sparse_add(store_item_value(item), element, out);
+
+    if (value.size == 0) {
+        return false;
+    }
+    pace_element(env, element);
+    if (value.data != out || save_value(env, key, item, value, reply)) {
+        resp_integer(reply, value.data == out);
+    }
+    return true;
+}
+
 /* PFADD key [element [element ...]] */
 void command_pfadd(struct command_env *env, uint32_t argc,
                    const struct bytes *argv, struct buffer *reply)
 {
     struct store_item *item;
     struct hll h;
-    uint32_t i = 2;
     bool has_changed;
 
     if (!find(env, argv[1], &item, reply)) {
         return;
     }
-    /* First check the elements directly against a dense value. Most elements do
-     * not change a large HyperLogLog, and then it need not be decoded. */
     if (item != NULL && hll_is_dense(store_item_value(item))) {
-        while (i < argc && !hll_dense_lacks(store_item_value(item), argv[i])) {
-            pace_element(env, argv[i++]);
-        }
-        if (i == argc) {
-            resp_integer(reply, 0);
-            return;
-        }
-    }
-    memset(&h, 0, sizeof h);
-    if (!merge(env, &h, item, reply)) {
+        add_to_dense(env, item, argc, argv, reply);
         return;
     }
-    for (has_changed = item == NULL; i < argc; i++) {
+    if (!may_read(env, item, reply) ||
+        (item != NULL && argc == 3 &&
+         add_to_sparse(env, argv[1], item, argv[2], reply))) {
+        return;
+    }
+    memset(&h, 0, sizeof h);
+    if (!decode(&h, item, reply)) {
+        return;
+    }
+    has_changed = item == NULL;
+    for (uint32_t i = 2; i < argc; i++) {
         pace_element(env, argv[i]);
         has_changed |= hll_add(&h, argv[i]);
     }
@@ -119,23 +196,65 @@ void command_pfadd(struct command_env *env, uint32_t argc,
     }
 }
 
+/* Count a value, or find its count in `counted`. Returns false after writing an
+ * error reply. */
+static bool count_item(const struct command_env *env,
+                       const struct store_item *item, int64_t *count,
+                       struct buffer *reply)
+{
+    struct bytes key = store_item_key(item), value = store_item_value(item);
+    struct counted *c =
+        env->is_unlogged && value.size <= HLL_DENSE_SIZE
+            ? &counted[checksum(key.data, key.size, 0) % COUNTED_SLOTS]
+            : NULL;
+    struct hll h;
+
+    if (c != NULL && c->size == value.size &&
+        memcmp(c->value, value.data, value.size) == 0) {
+        *count = c->count;
+        return true;
+    }
+    memset(&h, 0, sizeof h);
+    if (!decode(&h, item, reply)) {
+        return false;
+    }
+    *count = hll_count(&h);
+    if (c != NULL) {
+        c->count = *count;
+        c->size = value.size;
+        memcpy(c->value, value.data, value.size);
+    }
+    return true;
+}
+
+static void count_union(struct command_env *env, uint32_t argc,
+                        const struct bytes *argv, struct buffer *reply)
+{
+    struct store_item *item = NULL;
+    struct hll h = {{0}, false};
+
+    if (merge_keys(env, &h, argc, argv, &item, reply)) {
+        command_did_work(env, PASS_WORK);
+        resp_integer(reply, hll_count(&h));
+    }
+}
+
 /* PFCOUNT key [key ...] */
 void command_pfcount(struct command_env *env, uint32_t argc,
                      const struct bytes *argv, struct buffer *reply)
 {
-    struct store_item *item = NULL;
-    struct hll h = {{0}, false};
-    int64_t count;
+    struct store_item *item;
+    int64_t count = 0;
 
-    if (!merge_keys(env, &h, argc, argv, &item, reply)) {
-        return;
+    if (argc > 2) {
+        count_union(env, argc, argv, reply);
+    } else if (find(env, argv[1], &item, reply) && may_read(env, item, reply) &&
+               (item == NULL || count_item(env, item, &count, reply))) {
+        if (item == NULL || !hll_get_cached(store_item_value(item), &count)) {
+            command_did_work(env, PASS_WORK);
+        }
+        resp_integer(reply, count);
     }
-    if (argc > 2 || item == NULL ||
-        !hll_get_cached(store_item_value(item), &count)) {
-        command_did_work(env, PASS_WORK);
-        count = hll_count(&h);
-    }
-    resp_integer(reply, count);
 }
 
 void command_effects_pfmerge(uint32_t argc, const struct bytes *argv,
