@@ -286,20 +286,23 @@ static bool execute(struct window *w, const struct operation *op,
     return false;
 }
 
-/* Find the bytes that the operations write. Returns the number of operations.
- */
-static size_t find_window(struct window *w, uint32_t argc,
-                          const struct bytes *argv, struct buffer *reply)
+/* Find the bytes that the operations write, and count the operations. Any
+ * offset can be read, except in an old entry. False after an error reply. */
+static bool find_window(const struct command_env *env, uint32_t argc,
+                        const struct bytes *argv, struct window *w, size_t *n,
+                        struct buffer *reply)
 {
     struct operation op = {.overflow = OVERFLOW_WRAP};
-    size_t n_operations = 0;
 
     w->from = UINT64_MAX;
     w->to = 0;
-    for (uint32_t i = 2; next_operation(argc, argv, &i, &op, reply) > 0;
-         n_operations++) {
+    for (uint32_t i = 2; next_operation(argc, argv, &i, &op, reply) > 0; ++*n) {
         uint64_t from = op.offset / 8;
         uint64_t to = (op.offset + op.n_bits + 7) / 8;
+        if ((op.kind != OPERATION_GET || !command_since(env, LEVEL_4)) &&
+            !command_bit_fits(env, op.offset, reply)) {
+            return false;
+        }
         if (op.kind != OPERATION_GET) {
             w->from = from < w->from ? from : w->from;
             w->to = to > w->to ? to : w->to;
@@ -308,8 +311,7 @@ static size_t find_window(struct window *w, uint32_t argc,
     if (w->to == 0) {
         w->from = 0;
     }
-    w->grows = w->to > w->value.size;
-    return n_operations;
+    return true;
 }
 
 static bool open_window(struct command_env *env, struct window *w,
@@ -328,21 +330,6 @@ static bool open_window(struct command_env *env, struct window *w,
     if (w->from < w->value.size) {
         size_t left = w->value.size - w->from;
         memcpy(w->data, w->value.data + w->from, left < size ? left : size);
-    }
-    return true;
-}
-
-/* Any offset can be read, except in an old entry. */
-static bool offsets_fit(const struct command_env *env, uint32_t argc,
-                        const struct bytes *argv, struct buffer *reply)
-{
-    struct operation op = {.overflow = OVERFLOW_WRAP};
-
-    for (uint32_t i = 2; next_operation(argc, argv, &i, &op, reply) > 0;) {
-        if ((op.kind != OPERATION_GET || !command_since(env, LEVEL_4)) &&
-            !command_bit_fits(env, op.offset, reply)) {
-            return false;
-        }
     }
     return true;
 }
@@ -416,17 +403,17 @@ void command_bitfield(struct command_env *env, uint32_t argc,
     struct window w = {.value = {NULL, 0}};
     struct store_item *item;
     uint64_t apart_bytes;
-    size_t n;
+    size_t n = 0;
     bool is_apart;
 
-    if (!offsets_fit(env, argc, argv, reply) ||
+    if (!find_window(env, argc, argv, &w, &n, reply) ||
         !command_lookup_string(env, argv[1], &item, reply)) {
         return;
     }
     if (item != NULL) {
         w.value = store_item_value(item);
     }
-    n = find_window(&w, argc, argv, reply);
+    w.grows = w.to > w.value.size;
     apart_bytes = (uint64_t)n * FIELD_COST_BYTES;
     /* In an old entry, the complete window counts toward a limit. */
     is_apart = item != NULL && store_item_is_large(item) &&

@@ -350,29 +350,34 @@ bool command_check_bitop(uint32_t argc, const struct bytes *argv,
     return false;
 }
 
-static uint64_t combined(enum bit_operation operation, uint64_t a, uint64_t b)
+static inline uint8_t combined(enum bit_operation operation, uint8_t a,
+                               uint8_t b)
 {
-    return operation == BIT_AND    ? a & b
-           : operation == BIT_OR   ? a | b
-           : operation == BIT_XOR  ? a ^ b
-           : operation == BIT_DIFF ? a & ~b
-                                   : ~b;
+    return (uint8_t)(operation == BIT_AND    ? a & b
+                     : operation == BIT_OR   ? a | b
+                     : operation == BIT_XOR  ? a ^ b
+                     : operation == BIT_DIFF ? a & ~b
+                                             : ~b);
 }
 
-static inline void combine_as(enum bit_operation operation, uint8_t *result,
-                              struct bytes value)
+/* At -O2, GCC uses vectors only for a loop of a constant length. */
+static inline __attribute__((always_inline)) void
+combine_as(enum bit_operation operation, uint8_t *result, struct bytes value)
 {
+    enum { VECTOR = 16 };
     size_t i = 0;
 
-    for (; i + 8 <= value.size; i += 8) {
-        uint64_t a, b;
-        memcpy(&a, result + i, sizeof a);
-        memcpy(&b, value.data + i, sizeof b);
-        a = combined(operation, a, b);
-        memcpy(result + i, &a, sizeof a);
+#pragma GCC unroll 4
+    for (; i < value.size / VECTOR * VECTOR; i += VECTOR) {
+        uint8_t a[VECTOR];
+
+        for (size_t k = 0; k < VECTOR; k++) {
+            a[k] = combined(operation, result[i + k], value.data[i + k]);
+        }
+        memcpy(result + i, a, VECTOR);
     }
     for (; i < value.size; i++) {
-        result[i] = (uint8_t)combined(operation, result[i], value.data[i]);
+        result[i] = combined(operation, result[i], value.data[i]);
     }
 }
 
@@ -429,8 +434,8 @@ static bool find_sources(struct command_env *env, uint32_t n,
     return command_may_process(env, n_bytes, reply);
 }
 
-/* `bits` has `size` zeros. For BIT_ONE, as many follow for the bits that any
- * value so far has. */
+/* `bits` has space for `size` bytes. For BIT_ONE, as many follow for the bits
+ * that any value so far has. */
 static void combine_all(struct command_env *env, enum bit_operation operation,
                         const struct bytes *values, uint32_t n, uint8_t *bits,
                         size_t size)
@@ -438,6 +443,9 @@ static void combine_all(struct command_env *env, enum bit_operation operation,
     bool unites_others = operation == BIT_DIFF1 || operation == BIT_ANDOR;
     size_t end = values[0].size;
 
+    if (operation == BIT_ONE) {
+        memset(bits, 0, 2 * size);
+    }
     for (uint32_t i = unites_others; i < n; i++) {
         struct bytes v = values[i];
         if (operation == BIT_ONE) {
@@ -446,11 +454,13 @@ static void combine_all(struct command_env *env, enum bit_operation operation,
                                     (v.data[k] & ~bits[size + k]));
             }
             combine(BIT_OR, bits + size, v);
+        } else if (i > unites_others || operation == BIT_NOT) {
+            combine(unites_others ? BIT_OR : operation, bits, v);
         } else {
-            combine(unites_others || (i == 0 && operation != BIT_NOT)
-                        ? BIT_OR
-                        : operation,
-                    bits, v);
+            struct byte_writer w = byte_writer(bits, size);
+
+            byte_put(&w, v.data, v.size);
+            memset(bits + v.size, 0, size - v.size);
         }
         end = operation == BIT_AND && v.size < end ? v.size : end;
         if (i + 1 < n) {
@@ -482,7 +492,8 @@ void command_bitop(struct command_env *env, uint32_t argc,
     if (!find_sources(env, n, argv + 3, values, &result.size, reply)) {
         goto done;
     }
-    bits = calloc(result.size + 1, operation == BIT_ONE ? 2 : 1);
+    /* A large calloc would return its pages, and fault each of them again. */
+    bits = malloc((result.size + 1) * (operation == BIT_ONE ? 2 : 1));
     if (bits == NULL) {
         command_out_of_memory(env, reply);
         goto done;
