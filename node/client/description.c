@@ -1,6 +1,7 @@
 #include "node/client/description.h"
 
 #include <inttypes.h>
+#include <string.h>
 
 #include "node/client/client.h"
 #include "node/session/queue.h"
@@ -13,7 +14,7 @@ const char description_unknown[] =
 
 static void put_name(struct buffer *b, const char *label, struct bytes name)
 {
-    buffer_printf(b, " %s=", label);
+    buffer_append(b, label, strlen(label));
     if (name.size > 0) {
         buffer_append(b, name.data, name.size);
     }
@@ -66,15 +67,15 @@ void description_put(struct buffer *b, const struct session *of)
     }
     buffer_printf(b, "id=%" PRIu64, client_id(of));
     if (of->address[0] != '\0') {
-        buffer_printf(b, " addr=%s", of->address);
+        put_name(b, " addr=", bytes_of(of->address));
     }
     if (of->local[0] != '\0') {
-        buffer_printf(b, " laddr=%s", of->local);
+        put_name(b, " laddr=", bytes_of(of->local));
     }
     if (fd_first) {
         buffer_printf(b, " fd=%d", of->fd);
     }
-    put_name(b, "name", of->labels[SESSION_NAME]);
+    put_name(b, " name=", of->labels[SESSION_NAME]);
     buffer_printf(b, " age=%" PRIu64 " idle=%" PRIu64 " flags=%s db=%u",
                   client_age_s(of), (now - of->used_ms) / 1000, flags_of(of),
                   of->db);
@@ -84,10 +85,10 @@ void description_put(struct buffer *b, const struct session *of)
                   n[CHANNEL_PLAIN], n[CHANNEL_PATTERN], n[CHANNEL_SHARD],
                   q != NULL ? (int64_t)q->n : -1, client_of(of)->watches.n);
     put_memory(b, of);
-    buffer_printf(b, " cmd=%s", command);
-    put_name(b, "user", access_login_name(&client_of(of)->login));
-    put_name(b, "lib-name", of->labels[SESSION_LIB_NAME]);
-    put_name(b, "lib-ver", of->labels[SESSION_LIB_VERSION]);
+    put_name(b, " cmd=", bytes_of(command));
+    put_name(b, " user=", access_login_name(&client_of(of)->login));
+    put_name(b, " lib-name=", of->labels[SESSION_LIB_NAME]);
+    put_name(b, " lib-ver=", of->labels[SESSION_LIB_VERSION]);
     buffer_printf(b, " resp=%d", of->resp3 ? 3 : 2);
     /* Programs read the line by position, so new fields go to its end. */
     if (!fd_first) {

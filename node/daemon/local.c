@@ -100,6 +100,7 @@ static void describe_secrets(const struct daemon *d, struct info_process *p)
 static void fill_process(struct daemon *d, uint64_t leader,
                          struct info_process *p)
 {
+    static char boot_id[FILE_BOOT_ID_SIZE];
     const struct config *c = d->config;
     struct server_options options;
     struct server_stats clients;
@@ -140,9 +141,12 @@ static void fill_process(struct daemon *d, uint64_t leader,
         p->children_user_us = time_us(&usage.ru_utime);
         p->children_system_us = time_us(&usage.ru_stime);
     }
-    p->system_bytes = memory_limit();
-    p->machine_bytes = uv_get_total_memory();
-    (void)file_boot_id(p->boot_id);
+    p->system_bytes = memory_limit_last().limit_bytes;
+    p->machine_bytes = memory_limit_last().machine_bytes;
+    if (boot_id[0] == '\0') {
+        (void)file_boot_id(boot_id);
+    }
+    memcpy(p->boot_id, boot_id, sizeof boot_id);
     (void)file_free_bytes(c->data_dir, &p->disk_free_bytes);
     p->file_system_weakness = file_system_weakness();
     p->is_data_in_memory = file_system_is_memory();

@@ -74,6 +74,8 @@ uint64_t memory_limit_of_cgroup(const char *file, const char *mount)
     return limit;
 }
 
+static struct memory_limit_reading last;
+
 uint64_t memory_limit(void)
 {
     static uint64_t last_of_cgroup = UINT64_MAX;
@@ -82,6 +84,7 @@ uint64_t memory_limit(void)
     uint64_t limit = uv_get_total_memory();
     struct rlimit space;
 
+    last.machine_bytes = limit;
     /* Stacks and arenas take address space that is never resident. */
     if (getrlimit(RLIMIT_AS, &space) == 0) {
         limit = number_min(limit, space.rlim_cur / 2);
@@ -89,5 +92,14 @@ uint64_t memory_limit(void)
     if (of_cgroup != 0) {
         last_of_cgroup = of_cgroup;
     }
-    return number_min(limit, last_of_cgroup);
+    last.limit_bytes = number_min(limit, last_of_cgroup);
+    return last.limit_bytes;
+}
+
+struct memory_limit_reading memory_limit_last(void)
+{
+    if (last.limit_bytes == 0) {
+        (void)memory_limit();
+    }
+    return last;
 }

@@ -153,19 +153,22 @@ void buffer_printf(struct buffer *b, const char *format, ...)
 
 void buffer_vprintf(struct buffer *b, const char *format, va_list args)
 {
+    size_t left = b->capacity - b->end;
+    uint8_t *space = left > 0 ? b->base + b->end : NULL;
     va_list copy;
-    uint8_t *space;
     int n;
 
     va_copy(copy, args);
-    n = vsnprintf(NULL, 0, format, copy);
+    n = vsnprintf((char *)space, left, format, copy);
     va_end(copy);
-    space = n < 0 ? NULL : buffer_reserve(b, (size_t)n + 1);
-    if (space == NULL) {
+    if (n >= 0 && (size_t)n >= left &&
+        (space = buffer_reserve(b, (size_t)n + 1)) != NULL) {
+        (void)vsnprintf((char *)space, (size_t)n + 1, format, args);
+    }
+    if (n < 0 || space == NULL) {
         b->failed = true;
         return;
     }
-    (void)vsnprintf((char *)space, (size_t)n + 1, format, args);
     b->end += (size_t)n;
 }
 

@@ -3,6 +3,7 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdio.h>
 #include <string.h>
 
 #include <cmocka.h>
@@ -37,6 +38,23 @@ static void test_buffer_append_and_consume_keeps_order(void **state)
     assert_int_equal(buffer_size(&b), 0);
     assert_false(b.failed);
     buffer_close(&b);
+}
+
+static void test_buffer_printf_at_end_of_space_is_complete(void **state)
+{
+    char want[600];
+
+    (void)state;
+    for (int n = 0; n < 590; n++) {
+        struct buffer b = {0};
+
+        (void)snprintf(want, sizeof want, "ab%*s.", n, "");
+        buffer_printf(&b, "ab");
+        buffer_printf(&b, "%*s", n, "");
+        buffer_append(&b, ".", 1);
+        assert_contents(&b, want);
+        buffer_close(&b);
+    }
 }
 
 static void test_buffer_reserved_space_counts_after_commit(void **state)
@@ -149,6 +167,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_buffer_append_and_consume_keeps_order),
+        cmocka_unit_test(test_buffer_printf_at_end_of_space_is_complete),
         cmocka_unit_test(test_buffer_reserved_space_counts_after_commit),
         cmocka_unit_test(test_buffer_constant_load_does_not_grow),
         cmocka_unit_test(test_buffer_clear_frees_large_memory),
