@@ -86,7 +86,14 @@ static void make_space(struct eval *e, size_t size)
     uint64_t share = e->request.host->memory.max / MEMORY_SHARE;
     uint64_t bytes_max =
         share > 0 && share < SOURCES_BYTES_MAX ? share : SOURCES_BYTES_MAX;
+    struct store_keyspace kept;
 
+    /* The memory of the map is at least the size of its sources. */
+    store_get_keyspace(env->store, STORE_SCRIPTS, 0, &kept);
+    if (kept.n_keys < SOURCES_MAX &&
+        store_map_memory(env->store, STORE_SCRIPTS) + size <= bytes_max) {
+        return;
+    }
     while (env->error == 0) {
         struct source_scan s = {.eval = e};
         store_visit(env->store, STORE_SCRIPTS, (struct bytes){NULL, 0},

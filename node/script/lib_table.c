@@ -2,6 +2,8 @@
  * long without a pause. Even a table with 30 elements can have the length 2^29,
  * so each step counts as work. */
 #include <limits.h>
+#include <math.h>
+#include <stdlib.h>
 
 #include "node/script/libraries.h"
 
@@ -143,9 +145,53 @@ static int table_foreach(lua_State *lua)
     return with_callback(lua);
 }
 
+static int compare_numbers(const void *a, const void *b)
+{
+    lua_Number x = *(const lua_Number *)a, y = *(const lua_Number *)b;
+
+    return (x > y) - (x < y);
+}
+
+/* Sort a short array of numbers without a callback. Returns false for any other
+ * table, and for NaN and -0, whose places depend on the algorithm. */
+static bool sort_numbers(lua_State *lua)
+{
+    enum { NUMBERS_MAX = 8192 }; /* about 1 ms without a pause */
+    int n = length_of(lua), i = 0;
+    lua_Number *numbers;
+
+    if (n < 2 || n > NUMBERS_MAX) {
+        return false;
+    }
+    vm_work(vm_of(lua), 16 * (size_t)n);
+    /* Nothing below can leave by longjmp, so this may be outside the arena. */
+    numbers = malloc((size_t)n * sizeof *numbers);
+    for (; numbers != NULL && i < n; i++) {
+        lua_rawgeti(lua, 1, i + 1);
+        numbers[i] =
+            lua_type(lua, -1) == LUA_TNUMBER ? lua_tonumber(lua, -1) : NAN;
+        lua_pop(lua, 1);
+        if (isnan(numbers[i]) || (numbers[i] == 0 && signbit(numbers[i]))) {
+            break;
+        }
+    }
+    if (i == n) {
+        qsort(numbers, (size_t)n, sizeof *numbers, compare_numbers);
+        for (int k = 0; k < n; k++) {
+            lua_pushnumber(lua, numbers[k]);
+            lua_rawseti(lua, 1, k + 1);
+        }
+    }
+    free(numbers);
+    return i == n;
+}
+
 static int table_sort(lua_State *lua)
 {
-    return lua_isnoneornil(lua, 2) ? with_callback(lua) : table_foreach(lua);
+    if (!lua_isnoneornil(lua, 2)) {
+        return table_foreach(lua);
+    }
+    return sort_numbers(lua) ? 0 : with_callback(lua);
 }
 
 void lib_table_replace(lua_State *lua)
