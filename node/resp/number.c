@@ -1,6 +1,8 @@
 /* Decimal integers. */
 #include "node/resp/number.h"
 
+enum { DIGITS_MAX = 19 }; /* 19 digits cannot overflow a uint64_t */
+
 bool number_parse(struct bytes text, int64_t *out)
 {
     const uint8_t *p = text.data;
@@ -22,15 +24,18 @@ bool number_parse(struct bytes text, int64_t *out)
         p++;
         n--;
     }
-    if (n == 0 || p[0] == '0') {
+    if (n == 0 || n > DIGITS_MAX || p[0] == '0') {
         return false;
     }
     for (; n > 0; p++, n--) {
         unsigned digit = (unsigned)(p[0] - '0');
-        if (p[0] < '0' || digit > 9 || v > (limit - digit) / 10) {
+        if (digit > 9) {
             return false;
         }
         v = v * 10 + digit;
+    }
+    if (v > limit) {
+        return false;
     }
     /* 0 - v does not overflow for v = 2^63, unlike -(int64_t)v. */
     *out = negative ? (int64_t)(0 - v) : (int64_t)v;

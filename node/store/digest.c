@@ -1,28 +1,35 @@
 /* Computes and checks the state hash, for a store or for the records of a
  * snapshot that is not loaded. */
+#include <endian.h>
+
 #include "node/store/head.h"
 #include "node/store/internal.h"
 #include "util/err.h"
 
-/* Combine the sums of all maps into the state hash. Except for database 0, each
- * sum is hashed with the number of its map, so that a key in the wrong database
- * changes the result. The maps of elements are left out, because the head of
- * each collection has the sum of its elements. */
+/* Add the sum of a map to the state hash. Except for database 0, each sum is
+ * hashed with the number of its map, so that a key in the wrong database
+ * changes the result. An empty map adds nothing. */
+static inline void add_map(struct checksum128 *hash, unsigned map,
+                           struct checksum128 sum)
+{
+    if (map > 0 && (sum.low | sum.high) != 0) {
+        const uint64_t encoded[] = {htole64(sum.low), htole64(sum.high)};
+
+        sum = checksum128(encoded, sizeof encoded, map);
+    }
+    hash_add(hash, sum);
+}
+
+/* The maps of elements are left out, because the head of each collection has
+ * the sum of its elements. */
 struct checksum128 store_digest_hash(const struct store_digest *d)
 {
-    struct checksum128 sum = d->dbs[0];
+    struct checksum128 hash = {0, 0};
 
-    for (unsigned i = 1; i < STORE_ELEMENTS; i++) {
-        uint8_t encoded[16];
-        struct byte_writer w = byte_writer(encoded, sizeof encoded);
-        byte_put_u64(&w, d->dbs[i].low);
-        byte_put_u64(&w, d->dbs[i].high);
-        /* An empty map adds nothing. */
-        if ((d->dbs[i].low | d->dbs[i].high) != 0) {
-            hash_add(&sum, checksum128(encoded, sizeof encoded, i));
-        }
+    for (unsigned i = 0; i < STORE_ELEMENTS; i++) {
+        add_map(&hash, i, d->dbs[i]);
     }
-    return sum;
+    return hash;
 }
 
 /* The old hash differs for large values (store_item_old_hash). Add the
@@ -100,9 +107,12 @@ static struct store_digest digest_of(const struct store *s)
 
 struct checksum128 store_hash(const struct store *s)
 {
-    struct store_digest d = digest_of(s);
+    struct checksum128 hash = {0, 0};
 
-    return store_digest_hash(&d);
+    for (unsigned i = 0; i < STORE_ELEMENTS; i++) {
+        add_map(&hash, i, s->dbs[i].hash);
+    }
+    return hash;
 }
 
 struct checksum128 store_data_hash(const struct store *s)
