@@ -98,6 +98,9 @@ endforeach()
 add_test(NAME tidy/docs COMMAND tests/tidy/docs.py
          WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
 set_tests_properties(tidy/docs PROPERTIES LABELS tidy TIMEOUT 60)
+add_test(NAME tidy/timed COMMAND tests/tidy/timed.py
+         WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
+set_tests_properties(tidy/timed PROPERTIES LABELS tidy TIMEOUT 60)
 add_test(NAME tidy/format COMMAND scripts/format --check
          WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
 set_tests_properties(tidy/format PROPERTIES LABELS tidy TIMEOUT 120)

@@ -178,9 +178,10 @@ class Redis(Node, testbed.Redis):  # type: ignore
 class Gateway(Node):
     """A gateway on the loopback interface of its zone. The end of a `with` block kills it."""
 
-    def __init__(self, cluster: 'Cluster', port: int, enter: Words = ()) -> None:
+    def __init__(self, cluster: 'Cluster', port: int, enter: Words = (),
+                 options: Words = ()) -> None:
         super().__init__(address_in(0, port), cluster.programs / 'concordkv-gateway',
-                         cluster.dir, 1, '--endpoints', cluster.endpoints(),
+                         cluster.dir, 1, '--endpoints', cluster.endpoints(), *options,
                          enter=enter, label=f'gateway{port}')
         self.await_log('gateway_started')
 

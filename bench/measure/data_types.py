@@ -5,10 +5,6 @@
           memory of a new node and of a new Redis, the size of an RDB file and of a base,
           and the delta after 1% changed. Names and values have 14 bytes; a small hash has
           10 fields. It needs 3 GiB of memory.
-  bulk    LTRIM, XTRIM, COPY and MOVE on one node and on Redis, as a client sees them.
-          Jobs have 100 bytes and long values 300; both are only trimmed by default.
-          It takes about 10 minutes.
-          --cases selects rows; it also offers their COPY and MOVE, and MOVE of the other types.
   delta   a hash of --elements fields with 100 random bytes each, of which 1% change: the
           delta at rest and as a lagging follower receives it. Then the hash is deleted.
   queue   jobs of 100 bytes pass for --seconds through a backlog of --elements / 5: a list
@@ -16,13 +12,12 @@
   large   RENAME and DEL of a sorted set of 10 * --elements members, then RENAME and expiry
           of such a hash. It runs only if it is named, and needs 6 GiB of memory.
 
-Run scripts/build first. Data goes to $TMPDIR. The default parts take about 10 minutes.
+Run scripts/build first. Data goes to $TMPDIR.
 """
 import argparse
 import contextlib
 import itertools
 import random
-import re
 import sys
 import time
 from pathlib import Path
@@ -147,53 +142,6 @@ def memory(args: argparse.Namespace) -> None:
                           mib((other.dir / 'dump.rdb').stat().st_size), mib(base),
                           mib(snapshot_bytes(node, n_old)))
         print()
-
-
-def best_ms(server: Server, command: Command) -> float:
-    """The shortest of five runs on a new copy of `key`, which is called `copy`."""
-    times = []
-    for _ in range(5):
-        server.call((b'DEL', b'copy', b'other'), (b'COPY', b'key', b'copy'), (b'SELECT', b'1'),
-                    (b'DEL', b'copy'))
-        if isinstance(server, Node):
-            snapshot(server)  # so that it records what is deleted
-            time.sleep(0.1)  # for the memory of the last copy to be freed
-        start = time.monotonic()
-        server.call(command)
-        times.append((time.monotonic() - start) * 1000)
-    return min(times)
-
-
-def bulk_lines(shape: str, size: int) -> list[str]:
-    kept = [size - size // 100, size // 2, size // 10]
-    if shape.endswith('list'):
-        return [*(f'LTRIM copy -{n} -1' for n in (*kept, size // 100)),
-                *(f'LTRIM copy 0 {n - 1}' for n in kept[1:]), 'COPY copy other', 'MOVE copy 1']
-    if shape.endswith('stream'):
-        return [*(f'XTRIM copy MAXLEN {n}' for n in kept), 'COPY copy other', 'MOVE copy 1']
-    return ['MOVE copy 1']
-
-
-def bulk(args: argparse.Namespace) -> None:
-    table = Table('elements, command, ms' + ' ' * 28, 'Redis', 'ConcordKV', 'ratio')
-    shapes = {name: shape for name, shape in SHAPES.items() if name != 'small hashes'}
-    shapes['one job list'] = ((b'RPUSH', b'key'), lambda n: (b'%0100d' % n,), 100)
-    shapes['one job stream'] = ((b'XADD', b'key', b'*'), lambda n: (b'job', b'%0100d' % n), 1)
-    shapes['one long list'] = ((b'RPUSH', b'key'), lambda n: (b'%0300d' % n,), 100)
-    shapes['one long stream'] = ((b'XADD', b'key', b'*'), lambda n: (b'job', b'%0300d' % n), 1)
-    cases = [(size, shape, {line: title for line in bulk_lines(shape, size)
-                            if re.search(args.cases, title := f'{shape[4:]} of {size:,}: {line}')})
-             for size in (args.elements // 100, args.elements) for shape in shapes]
-    if not any(titles for _, _, titles in cases):
-        sys.exit(f'no row matches --cases {args.cases}')
-    for size, shape, titles in (case for case in cases if case[2]):
-        start, element, per_command = shapes[shape]
-        with single_node(args.port) as node, redis(args.port + 6) as other:
-            for server in (other, node):
-                fill(server, start, range(size), element, per_command)
-            for line, title in titles.items():
-                theirs, ours = (best_ms(s, line.encode().split()) for s in (other, node))
-                table.row(title, f'{theirs:.2f}', f'{ours:.2f}', f'{ours / theirs:.1f}')
 
 
 def change_while_stopped(follower: Node, leader: Node, fields: Sequence[int],
@@ -335,20 +283,13 @@ def queue(args: argparse.Namespace) -> None:
 
 
 def main() -> None:
-    parts = {part.__name__: part for part in (memory, bulk, delta, queue, large)}
+    parts = {part.__name__: part for part in (memory, delta, queue, large)}
     parser = common.parts_parser(
         __doc__, 'all but large', ('elements', 1000000, 'size of the collections'),
         ('seconds', 40, 'duration of each queue'), ('port', 17961, 'first of seven ports'))
-    parser.add_argument('--cases', default='^(list|stream)|TRIM', metavar='REGEX',
-                        help='the rows of bulk, such as "^list of 10,000: LTRIM" or "MOVE" '
-                             '(default %(default)s)')
     args = common.parse_parts(parser, parts)
     if args.elements < 10000:
         parser.error('--elements must be at least 10000')
-    try:
-        re.compile(args.cases)
-    except re.error as error:
-        parser.error(f'--cases is no regular expression: {error}')
     random.seed(1)
     for name in args.parts or (name for name in parts if name != 'large'):
         print(f'\n## {name}\n', flush=True)

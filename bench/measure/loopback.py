@@ -26,11 +26,7 @@ from results import NOW, REDIS, Results, Row, Sample, arrow, table
 N_KEYS, N_GATEWAYS, MIXED_S = 100000, 4, 1
 RANDOM, VALUE = '__rand_int__', 'x' * 100
 SET, GET, ECHO = f'SET key:{RANDOM} {VALUE}', f'GET key:{RANDOM}', f'ECHO {VALUE}'
-INCR, ZADD = f'INCR counter:{RANDOM}', f'ZADD z {RANDOM} {RANDOM}'
-# In this order, each read finds the elements of the writes before it.
-TYPES = (f'MSET a:{RANDOM} {VALUE} b:{RANDOM} {VALUE}', f'HSET h {RANDOM} {VALUE}',
-         f'HGET h {RANDOM}', f'LPUSH l {VALUE}', 'LRANGE l 0 9', 'LPOP l', f'SADD s {RANDOM}', ZADD,
-         'ZRANGE z 0 9', f'XADD x * field {VALUE}')
+INCR = f'INCR counter:{RANDOM}'
 COSTS = ('µs', 'syncs', 'packets', 'wake-ups')
 
 
@@ -91,8 +87,7 @@ PARTS = {
     'spread': at('all nodes', SINGLE),
     'alone': at('one node', BASIC),
     'busy': at('busy machine', SINGLE),
-    'types': at('leader', {**{command.split()[0]: Load(command, 20000) for command in TYPES},
-                           'locks, a key for each': Load(functools.partial(lock_rate, 'lock')),
+    'locks': at('leader', {'locks, a key for each': Load(functools.partial(lock_rate, 'lock')),
                            'locks, one key': Load(functools.partial(lock_rate, 'hot-lock'))}),
     'memory': {'SET, 1,000 clients, one gateway': Load(SET, 50000, 1, 1000)}}
 DEFAULT_PARTS = ('gateway', 'many', 'jobs')
@@ -104,7 +99,7 @@ Places = dict[str, tuple[Node, Sequence[Node]]]
 
 
 def prepare(args: argparse.Namespace) -> None:
-    if 'types' in args.loads:
+    if 'locks' in args.loads:
         common.build_load('messaging')
     if 'jobs' in args.loads:
         if shutil.which('sidekiq') is None:

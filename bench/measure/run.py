@@ -3,6 +3,7 @@
 
   loopback  requests and jobs per second, beside one Redis with `appendfsync always`
   peers     rates and latencies beside stores with as many synced copies: etcd, Valkey, Redis
+  breadth   the processor time of every command and verb, beside the same Redis; see --only
   failover  the longest wait and the failed requests at each kind of fault
   sick      the rate while the leader is slow or loses packets, beside etcd and Sentinel
   zones     latency in three zones, beside Redis, Redis with replicas, and etcd; a lost zone
@@ -22,7 +23,7 @@ or a group of loads on loopback, which by default runs the first three:
   echo      requests that need no log and no other node: the cost of the gateway's hop
   mixed     one connection with half reads and half writes
   memory    1,000 clients on one gateway, and its resident memory
-  types     hashes, lists, sets, sorted sets, streams and lock scripts, at the leader
+  locks     scripts that acquire and release locks, at the leader
   direct, follower, spread, alone
             no gateway: at the leader, at a follower, on all nodes, in a cluster of one node
   busy      at the leader while a process spins; batching must not cost a node its share of a core
@@ -36,6 +37,7 @@ Needs root, Go, `scripts/install-deps bench check` and `scripts/build`.
 `storage` runs only if it is named, and takes about 35 minutes; with --before, 50.
 So do `peer-faults` and `choices`, which ignore --before. Together they take about 25 minutes;
 with --rounds 2 --row-seconds 15, about 15.
+`breadth` also runs only if it is named. It takes about 7 minutes; with --before, twice as long.
 The other settings together take about 26 minutes; with --before, 38.
 """
 import argparse
@@ -49,6 +51,7 @@ import tempfile
 import time
 from pathlib import Path
 
+import breadth
 import choices
 import common
 import failover
@@ -65,16 +68,17 @@ from results import BEFORE, NOW, Results, table
 # Each has prepare, measure, tables and summary.
 SETTINGS = {'loopback': loopback, 'peers': peers, 'failover': failover, 'sick': sick,
             'zones': zones, 'fleet': fleet, 'storage': storage, 'peer-faults': peer_faults,
-            'choices': choices, 'overload': overload}
-ONLY_IF_NAMED = ('storage', 'peer-faults', 'choices')
+            'choices': choices, 'overload': overload, 'breadth': breadth}
+ONLY_IF_NAMED = ('storage', 'peer-faults', 'choices', 'breadth')
 REPLACED_IN_PARTS = ('sick', 'storage', 'peer-faults')
 NOT_ON_PAGE = ('failover', 'fleet')
 IN_README = ('peers', 'peer-faults')
 CHARTS = {'loopback': 'gateway.svg', 'peers': 'peers.svg', 'sick': 'sick.svg', 'zones': 'zones.svg',
-          'storage': storage.CHART, 'overload': 'overload.svg'}
+          'storage': storage.CHART, 'overload': 'overload.svg', 'breadth': 'breadth.svg'}
 # The charts that the page shows; storage places its own.
 CAPTIONS = {'loopback': 'The ratios to Redis in the following table',
             'peers': 'The ratios of the following tables',
+            'breadth': 'The ratio of each row to Redis, sorted',
             'sick': 'The rate of each store over time, for each fault',
             'overload': 'The capacities, the requests in time, and the time until normal service'}
 OUT, PAGE = common.ROOT / 'build/speed', common.ROOT / 'docs/BENCHMARKS.md'
@@ -83,7 +87,7 @@ README = common.ROOT / 'README.md'
 
 def parse() -> argparse.Namespace:
     parser = common.parts_parser(
-        __doc__, 'all settings but storage, peer-faults and choices',
+        __doc__, 'all settings but storage, peer-faults, choices and breadth',
         ('rounds', 3, 'loopback, peers, zones, storage and choices: turns of each server'),
         ('turn-ms', 1800, 'peers and choices: the time of a turn; a short one harms a slow store'),
         ('times', 3, 'failover and peer-faults: faults of each kind'),
@@ -92,6 +96,8 @@ def parse() -> argparse.Namespace:
         ('seconds', 15, 'sick: length of each fault'),
         ('keys', 1000000, 'storage, peer-faults, choices and overload: keys; other sizes follow'),
         ('steady', 60, 'storage: seconds of the steady load on a volume or a library'),
+        ('seed', 1, 'breadth: chooses the keys, values and sizes'),
+        ('round-ms', 10, 'breadth: processor time of a round; raise it for a profile'),
         ('port', 17001, 'the first port, except in failover, sick and zones'))
     add = parser.add_argument
     add('--requests', type=common.positive, metavar='N',
@@ -110,6 +116,10 @@ def parse() -> argparse.Namespace:
         help='storage: the values of the topic bytes (default all)')
     add('--mb-s', type=common.positive, nargs='+', default=(40, 125), metavar='N',
         help='storage: the speeds of the topic volume (default 40 125)')
+    add('--only', nargs='+', action='extend', metavar='ROWS',
+        help="breadth: families or cases, such as zsets, zsets/zunion or '*/restore' (default all)")
+    add('--nodes', type=int, choices=(1, 3), default=1,
+        help='breadth: with 3, the leader is counted and an election fails its row (default 1)')
     add('--before', type=Path, metavar='DIR',
         help='programs of an earlier build, which take turns too: `before → now`')
     add('--dir', type=Path, default=tempfile.gettempdir(), help='for the data (default $TMPDIR)')
@@ -117,6 +127,9 @@ def parse() -> argparse.Namespace:
     add('--saved', action='store_true', help='measure nothing; use the results of earlier runs')
     add('--child', help=argparse.SUPPRESS)
     args = common.parse_parts(parser, (*SETTINGS, *loopback.PARTS))
+    if args.page and (args.only or args.nodes > 1):
+        parser.error('the page has all rows of one node: omit --page, or --only and --nodes')
+    args.only = args.only or ['*']
     parts = args.parts or [name for name in SETTINGS if name not in ONLY_IF_NAMED]
     args.settings = list(dict.fromkeys(p if p in SETTINGS else 'loopback' for p in parts))
     args.loads = [part for part in loopback.PARTS if part in parts or
@@ -206,7 +219,7 @@ def main() -> None:
         if not args.saved:
             run_child(args, name)
         setting, results = SETTINGS[name], Results(OUT / f'{name}.json')
-        details = setting.details(results) if name in ('loopback', 'peers') else ''
+        details = setting.details(results) if name in ('loopback', 'peers', 'breadth') else ''
         print(setting.tables(results), details, sep='', end='', flush=True)
         if not results.is_complete:
             failed.append(name)
