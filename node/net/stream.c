@@ -38,6 +38,10 @@ static int bio_write(BIO *bio, const char *data, size_t size, size_t *done)
 {
     struct stream *s = BIO_get_data(bio);
 
+    if (size > RECORD_BYTES && buffer_size(&s->out) == 0) {
+        /* More full records follow; growing for each would copy the others. */
+        (void)buffer_reserve(&s->out, STREAM_BATCH_BYTES / RECORD_BYTES * size);
+    }
     buffer_append(&s->out, data, size);
     *done = size;
     return !s->out.failed;
@@ -146,14 +150,18 @@ static int encrypt_parts(struct stream *s, const uv_buf_t *bufs,
 
         skip -= at;
         while (at < bufs[i].len && done < limit) {
+            const char *from = bufs[i].base + at;
             size_t n = bufs[i].len - at;
 
             n = n < sizeof record - size ? n : sizeof record - size;
-            memcpy(record + size, bufs[i].base + at, n);
+            if (n < sizeof record) {
+                memcpy(record + size, from, n);
+                from = record;
+            }
             at += n;
             done += n;
             size = (size + n) % sizeof record;
-            if (size == 0 && !add_record(s, record, sizeof record)) {
+            if (size == 0 && !add_record(s, from, sizeof record)) {
                 return fail(s);
             }
         }
