@@ -12,7 +12,8 @@ enum {
     CALLS_MAX = 256,
     BYTES_MAX = 64 * 1024,
     PEAK_UNIT = 256, /* gather.peak is a fixed-point number of clients */
-    PEAK_DECAY = 32  /* each message lowers the peak by this part */
+    PEAK_DECAY = 32, /* each message lowers the peak by this part */
+    LONE_DECAY = 4   /* the same if one client has waited for others in vain */
 };
 
 void gather_add(struct caller *c, const struct call *call)
@@ -63,7 +64,9 @@ bool gateway_gathers(struct gateway *g, unsigned node, uint64_t now_us)
         now_us - held->since_us < GATHER_MAX_US) {
         return true;
     }
+    bool is_lone = wants_more(g) && g->gather.n_waiting == 1;
+
     *held = (struct gathered){0};
-    g->gather.peak -= g->gather.peak / PEAK_DECAY;
+    g->gather.peak -= g->gather.peak / (is_lone ? LONE_DECAY : PEAK_DECAY);
     return false;
 }

@@ -3,7 +3,8 @@
  * Each message wakes the node, which costs it more than ten requests do.
  * Clients that were answered together send their next requests one after the
  * other. So while requests keep arriving, the gateway collects them until most
- * of the recently busy clients wait for a reply again. */
+ * of the recently busy clients wait for a reply again. A client that remains
+ * alone is delayed only a few times. */
 #ifndef GATEWAY_LOGIC_GATHER_H
 #define GATEWAY_LOGIC_GATHER_H
 

@@ -73,6 +73,23 @@ test_gateway_request_does_not_wait_for_unanswered_clients(void **state)
     assert_int_equal(n_gathered(crowd, "GET k\n", 1), 1);
 }
 
+static void test_gateway_lone_client_soon_stops_waiting(void **state)
+{
+    struct caller *crowd[CROWD];
+    unsigned n_delayed = 0;
+
+    (void)state;
+    serve_crowd(crowd, CROWD, "GETDEL k\n");
+    for (unsigned i = 0; i < CROWD; i++) {
+        caller_input(crowd[0], bytes_of("GET k\n"));
+        gateway_check_flush(gateway);
+        n_delayed += gathers(0);
+        assert_false(gathers(GATHER_QUIET_US));
+        put_to(crowd[0], LINK_REPLY, "$-1\r\n");
+    }
+    assert_int_equal(n_delayed, 2);
+}
+
 static void test_gateway_blocked_clients_delay_no_request(void **state)
 {
     struct caller *crowd[CROWD];
@@ -87,6 +104,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(test_gateway_requests_of_many_clients_wait_briefly),
         TEST(test_gateway_request_does_not_wait_for_unanswered_clients),
+        TEST(test_gateway_lone_client_soon_stops_waiting),
         TEST(test_gateway_blocked_clients_delay_no_request),
     };
 
