@@ -50,6 +50,11 @@ void frames_put_text(struct node *node, const struct link_head *head,
     frames_put_texts(node, head, 1, &text);
 }
 
+void frames_reserve(struct node *node, size_t size)
+{
+    (void)buffer_reserve(&node->frames.out, size);
+}
+
 bool frames_has_budget(const struct node *node)
 {
     return (node->flags & LINK_TRUSTED) != 0 ||

@@ -27,6 +27,8 @@ void frames_put_more(struct node *node, struct bytes args);
 void frames_put_to(struct node *node, struct buffer *out,
                    const struct link_head *head, uint32_t argc,
                    struct bytes args);
+/* Make space for this many bytes of frames, if memory allows it. */
+void frames_reserve(struct node *node, size_t size);
 /* Whether more frames may be sent. A node limits a link until one of its
  * clients has logged in. */
 bool frames_has_budget(const struct node *node);

@@ -76,7 +76,7 @@ static void write_pieces(struct caller *c, struct list *pieces)
         struct bytes rest = call_args(piece), text;
 
         (void)call_next_arg(&rest, &text);
-        output_write_reply(c, text, true);
+        output_write_reply(c, text, NULL, true);
         call_free(piece);
     }
 }

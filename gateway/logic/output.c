@@ -15,9 +15,21 @@ void output_write(struct caller *c, struct bytes data)
     c->output.n_written += data.size;
 }
 
-void output_write_reply(struct caller *c, struct bytes reply, bool is_of_write)
+void output_write_reply(struct caller *c, struct bytes reply,
+                        struct buffer *owner, bool is_of_write)
 {
-    output_write(c, reply);
+    struct buffer *b = &c->output.buffer;
+
+    if (owner != NULL && buffer_size(b) == 0 && !b->failed) {
+        assert(reply.size == buffer_size(owner));
+        buffer_close(b);
+        *b = *owner;
+        buffer_init(owner);
+        c->output.n_written += reply.size;
+        c->output.has_write_reply = false;
+    } else {
+        output_write(c, reply);
+    }
     c->output.has_write_reply |= is_of_write;
 }
 

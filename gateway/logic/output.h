@@ -17,7 +17,11 @@ struct output {
 };
 
 void output_write(struct caller *c, struct bytes data);
-void output_write_reply(struct caller *c, struct bytes reply, bool is_of_write);
+/* owner: NULL, or a buffer that holds exactly the reply. An empty output takes
+ * its memory instead of a copy; `reply` is then valid until the output changes.
+ */
+void output_write_reply(struct caller *c, struct bytes reply,
+                        struct buffer *owner, bool is_of_write);
 /* Note that the last reply has confirmed changes of subscriptions. */
 void output_note_confirmations(struct caller *c);
 /* The bytes in the buffer through the last such reply. */

@@ -9,7 +9,7 @@
 
 /* ---- frames about a client ---- */
 
-static void replied(struct caller *c, struct bytes reply)
+static void replied(struct caller *c, struct bytes reply, struct buffer *owner)
 {
     struct gateway *g = c->gateway;
     const struct call *call = caller_first(c);
@@ -24,7 +24,7 @@ static void replied(struct caller *c, struct bytes reply)
         return;
     }
     queue_note_reply(c);
-    answer_first(c, reply);
+    answer_first_from(c, reply, owner);
     queue_note_first_begins(c);
 }
 
@@ -49,8 +49,9 @@ static void rewrite(struct caller *c, struct bytes request)
     }
 }
 
+/* owner: see answer_first_from. */
 static void take_frame(struct caller *c, const struct link_head *head,
-                       struct bytes body)
+                       struct bytes body, struct buffer *owner)
 {
     attachment_note_frame(c, head, body.size);
     if (head->kind == LINK_MESSAGES) {
@@ -61,7 +62,7 @@ static void take_frame(struct caller *c, const struct link_head *head,
             ending_finish(c, "settings");
         }
     } else if (head->kind == LINK_REPLY && c->queue.n_sent > 0) {
-        replied(c, body);
+        replied(c, body, owner);
     } else if (head->kind == LINK_REWRITE && c->queue.n_sent > 0) {
         rewrite(c, body);
     } else if (head->kind == LINK_TRACKED) {
@@ -88,14 +89,14 @@ static void take_for_client(struct gateway *g, const struct link_head *head,
             ending_finish(c, "memory");
         }
     } else if (buffer_size(&c->pieces.download) == 0) {
-        take_frame(c, head, body);
+        take_frame(c, head, body, NULL);
     } else {
         whole = pieces_take(c);
         buffer_append(&whole, body.data, body.size);
         if (whole.failed || head->kind == LINK_CLOSED) {
             ending_finish(c, whole.failed ? "memory" : "node");
         } else {
-            take_frame(c, head, buffer_bytes(&whole));
+            take_frame(c, head, buffer_bytes(&whole), &whole);
         }
         buffer_close(&whole);
     }
@@ -190,9 +191,12 @@ void gateway_node_input(struct gateway *g, unsigned number, struct bytes data)
     if (node == g->choice.active && nodes_is_silent(g, node)) {
         callers_wake_all(g);
     }
-    data = take_frames(g, node, nodes_begin_input(g, node, data));
-    if (!nodes_end_input(node, data)) {
-        choice_drop(g, node, "out of memory");
-    }
+    do {
+        struct bytes frames = nodes_begin_input(g, node, &data);
+
+        if (!nodes_end_input(node, take_frames(g, node, frames))) {
+            choice_drop(g, node, "out of memory");
+        }
+    } while (data.size > 0 && node->state != NODE_DOWN);
     choice_note_replies(g);
 }
