@@ -430,8 +430,13 @@ static bool scan_object(struct record_reader *r)
         } else if (c == '\n') {
             r->scan.n_newlines++;
             done = in_string;
+        } else if (in_string && c == '\\') {
+            at++; /* may pass the end, until more data arrives */
         } else if (in_string) {
-            at += c == '\\'; /* may pass the end, until more data arrives */
+            while (at + 1 < size && data[at + 1] != '"' &&
+                   data[at + 1] != '\\' && data[at + 1] != '\n') {
+                at++;
+            }
         } else {
             done = scan_bracket(r, c);
         }

@@ -7,6 +7,7 @@
 #include "cli/data/table.h"
 #include "cli/output/json_write.h"
 #include "cli/output/text.h"
+#include "node/resp/number.h"
 
 bool record_format_has_expiry(enum record_format format)
 {
@@ -35,14 +36,18 @@ static void write_json(FILE *out, const struct record *r)
 
 void record_write_bulk(FILE *out, const char *data, size_t size)
 {
-    fprintf(out, "$%zu\r\n", size);
+    char head[NUMBER_TEXT_MAX + 3] = "$";
+    char *end = head + 1 + number_format(head + 1, (int64_t)size);
+    end = mempcpy(end, "\r\n", 2);
+    (void)fwrite(head, 1, (size_t)(end - head), out);
     (void)fwrite(data, 1, size, out);
     fputs("\r\n", out);
 }
 
 static void write_resp(FILE *out, const struct record *r)
 {
-    fprintf(out, "*%d\r\n$3\r\nSET\r\n", r->expire_at_ms != 0 ? 5 : 3);
+    fputs(r->expire_at_ms != 0 ? "*5\r\n$3\r\nSET\r\n" : "*3\r\n$3\r\nSET\r\n",
+          out);
     record_write_bulk(out, r->key, r->key_size);
     record_write_bulk(out, r->value, r->value_size);
     if (r->expire_at_ms != 0) {
@@ -55,10 +60,13 @@ static void write_resp(FILE *out, const struct record *r)
 
 /* Whether a spreadsheet might execute the text from here on. A cell starts with
  * the text, and after each character that may be taken for a delimiter. */
-static bool is_formula(const char *data, size_t at, const char *delimiters)
+static inline bool is_formula(const char *data, size_t at,
+                              const char *delimiters)
 {
-    char c = data[at];
-    if (c != '=' && c != '+' && c != '-' && c != '@') {
+    /* A table, because comparisons would mispredict on letters and digits. */
+    static const bool is_sign[256] = {
+        ['='] = true, ['+'] = true, ['-'] = true, ['@'] = true};
+    if (!is_sign[(unsigned char)data[at]]) {
         return false;
     }
     while (at > 0 && (data[at - 1] == ' ' || data[at - 1] == '"')) {
@@ -94,7 +102,7 @@ static void write_cell(FILE *out, const char *data, size_t size, bool escaped)
         quoted = memchr(data, *c, size) != NULL;
     }
     fputs(quoted ? "\"" : "", out);
-    for (size_t at = 0, n; at < size; at += n) {
+    for (size_t at = 0, n; (quoted || escaped) && at < size; at += n) {
         n = escaped ? text_utf8_size(data + at, size - at) : 1;
         n = escaped && text_begins_c1(data + at, size - at) ? 0 : n;
         bool hex =

@@ -19,11 +19,24 @@ void table_init(struct table *t, char delimiter, enum table_style style)
         .n_columns = 2};
 }
 
+/* The end of a cell without quotes, or `last` if that comes first. */
+static size_t skip_plain(const struct table *t, const char *data, size_t at,
+                         size_t last)
+{
+    while (at < last && data[at] != t->newline && data[at] != t->delimiter) {
+        at++;
+    }
+    return at;
+}
+
 int table_scan_row(const struct table *t, struct table_scan *scan,
                    const char *data, size_t size, bool at_end,
                    struct err_info *info)
 {
     for (; scan->size < size; scan->size++) {
+        if (scan->state == TABLE_PLAIN) {
+            scan->size = skip_plain(t, data, scan->size, size - 1);
+        }
         char c = data[scan->size];
         bool pads = c == ' ' && t->padded;
         if (scan->state == TABLE_QUOTED) {

@@ -120,7 +120,11 @@ void text_print_escaped(FILE *out, const void *data, size_t size)
 {
     const uint8_t *p = data;
     while (size > 0) {
-        size_t n = text_utf8_size(p, size);
+        size_t n = 0; /* first a run of plain ASCII, else one character */
+        while (n < size && p[n] >= 0x20 && p[n] < 0x7f && p[n] != '\\') {
+            n++;
+        }
+        n = n > 0 ? n : text_utf8_size(p, size);
         bool c1 = n == 2 && p[0] == 0xc2 && p[1] < 0xa0;
         if (n == 0 || c1 || p[0] < 0x20 || p[0] == 0x7f || p[0] == '\\') {
             const char *named = memchr(escaped_bytes, p[0], N_ESCAPES);
