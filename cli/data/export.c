@@ -103,21 +103,6 @@ static bool page_dumps(const struct export_page *page, size_t i)
     return page->dumps != NULL && page->dumps[i];
 }
 
-static void export_ask_sizes(struct export *ex, struct export_page *page)
-{
-    page->dumps = calloc(page->keys->elements, sizeof(*page->dumps));
-    if (page->dumps == NULL) {
-        export_fail_memory(ex);
-    }
-    for (size_t i = 0; i < page->keys->elements; i++) {
-        const redisReply *key = page->keys->element[i];
-        const char *args[] = {"MEMORY", "USAGE", key->str};
-        size_t sizes[] = {strlen(args[0]), strlen(args[1]), key->len};
-        export_add(ex, &(struct request){3, args, sizes});
-    }
-    export_add_due(ex, EXPORT_DUE_SIZES);
-}
-
 static void export_ask_page(struct export *ex, struct export_page *page)
 {
     for (size_t i = page->at; i < page->keys->elements; i++) {
@@ -131,6 +116,78 @@ static void export_ask_page(struct export *ex, struct export_page *page)
         export_add(ex, &command);
     }
     export_add_due(ex, EXPORT_DUE_PAGE);
+}
+
+/* The next SCAN precedes the values of the newest page, which may be NULL. */
+static void export_continue(struct export *ex, struct export_page *page)
+{
+    bool is_newest = page != &ex->pages[0] || ex->pages[1].reply == NULL;
+    if (ex->transfer.code == EXIT_CODE_OK && !ex->scan.done && is_newest) {
+        export_ask_scan(ex);
+    }
+    if (page != NULL) {
+        export_ask_page(ex, page);
+    }
+}
+
+/* Request the rest of the page by DUMP, after its sizes if they are allowed. */
+static void export_ask_dumps(struct export *ex, struct export_page *page)
+{
+    page->dumps = calloc(page->keys->elements, sizeof(*page->dumps));
+    if (page->dumps == NULL) {
+        export_fail_memory(ex);
+        return;
+    }
+    if (fetch_is_denied(&ex->fetch, "MEMORY")) {
+        for (size_t i = page->at; i < page->keys->elements; i++) {
+            page->dumps[i] = true;
+        }
+        export_continue(ex, page);
+        return;
+    }
+    page->n_sizes = page->at;
+    for (size_t i = page->at; i < page->keys->elements; i++) {
+        const redisReply *key = page->keys->element[i];
+        const char *args[] = {"MEMORY", "USAGE", key->str};
+        size_t sizes[] = {strlen(args[0]), strlen(args[1]), key->len};
+        export_add(ex, &(struct request){3, args, sizes});
+    }
+    export_add_due(ex, EXPORT_DUE_SIZES);
+}
+
+static bool export_can_dump(const struct export *ex)
+{
+    return ex->scan.is_ordered && ex->fetch.may_dump;
+}
+
+/* Request a new page, which may be NULL, and the next SCAN. */
+static void export_ask(struct export *ex, struct export_page *page)
+{
+    if (page != NULL && export_can_dump(ex) &&
+        ex->n_collections * EXPORT_KEYS_PER_COLLECTION >
+            ex->transfer.progress.done) {
+        export_ask_dumps(ex, page);
+    } else {
+        export_continue(ex, page);
+    }
+}
+
+/* Drop all outstanding replies, and request the rest of the older page by DUMP.
+ * The newer page is requested when the older one is written. */
+static void export_ask_again(struct export *ex)
+{
+    struct export_page *page = &ex->pages[0], *newer = &ex->pages[1];
+    ex->n_dropped = 2 * (page->keys->elements - page->at);
+    for (size_t i = 1; i < ex->n_due; i++) {
+        ex->n_dropped += ex->due[i] == EXPORT_DUE_SCAN ? 1
+                         : ex->due[i] == EXPORT_DUE_SIZES
+                             ? newer->keys->elements
+                             : 2 * newer->keys->elements;
+    }
+    ex->n_due = 0;
+    free(newer->dumps);
+    newer->dumps = NULL;
+    export_ask_dumps(ex, page);
 }
 
 /* ---- connections ----------------------------------------------------------*/
@@ -160,6 +217,7 @@ static void export_connect(struct export *ex)
     ex->request_size = 0;
     ex->request_sent = 0;
     ex->n_due = 0;
+    ex->n_dropped = 0;
     for (int i = 0; i < 2; i++) {
         struct export_page *page = &ex->pages[i];
         if (page->value != NULL) {
@@ -192,17 +250,6 @@ static void export_take_error(struct export *ex, const redisReply *reply)
     export_end(ex, EXIT_CODE_REFUSED);
 }
 
-/* The next SCAN precedes the values of the page, which may be NULL. */
-static void export_continue(struct export *ex, struct export_page *page)
-{
-    if (ex->transfer.code == EXIT_CODE_OK && !ex->scan.done) {
-        export_ask_scan(ex);
-    }
-    if (page != NULL) {
-        export_ask_page(ex, page);
-    }
-}
-
 static void export_take_scan(struct export *ex, redisReply *reply)
 {
     const redisReply *keys = NULL;
@@ -226,13 +273,7 @@ static void export_take_scan(struct export *ex, redisReply *reply)
     } else {
         freeReplyObject(reply);
     }
-    if (has_keys && ex->scan.is_ordered &&
-        ex->n_collections * EXPORT_KEYS_PER_COLLECTION >
-            ex->transfer.progress.done) {
-        export_ask_sizes(ex, page);
-    } else {
-        export_continue(ex, has_keys ? page : NULL);
-    }
+    export_ask(ex, has_keys ? page : NULL);
 }
 
 /* All earlier pages are written by now. Takes ownership of the reply. */
@@ -281,6 +322,7 @@ static void export_write_one(struct export *ex, struct export_page *page,
         export_end(ex, ex->fetch.code);
     } else {
         ex->n_collections += ex->writer.kind != RDB_NONE || !is_dump;
+        page->n_fetches += !is_dump;
         transfer_end_outage(&ex->transfer);
     }
     ex->n_expiring += at_ms > 0 ? 1 : 0;
@@ -334,6 +376,11 @@ static void export_take(struct export *ex, redisReply *reply)
 {
     struct export_page *page = &ex->pages[0];
     bool is_scan = ex->due[0] == EXPORT_DUE_SCAN;
+    if (ex->n_dropped > 0) {
+        ex->n_dropped--;
+        freeReplyObject(reply);
+        return;
+    }
     if (ex->due[0] == EXPORT_DUE_SIZES) {
         export_take_size(ex, reply);
         return;
@@ -342,8 +389,14 @@ static void export_take(struct export *ex, redisReply *reply)
         if (!export_take_value(ex, reply)) {
             freeReplyObject(reply);
         }
-        if (!conn_is_open(&ex->transfer.client.conn) ||
-            page->at < page->keys->elements || page->value != NULL) {
+        if (!conn_is_open(&ex->transfer.client.conn) || page->value != NULL) {
+            return;
+        }
+        if (page->at < page->keys->elements) {
+            if (page->dumps == NULL && page->n_fetches >= EXPORT_FETCHES_MAX &&
+                export_can_dump(ex)) {
+                export_ask_again(ex);
+            }
             return;
         }
         export_end_page(ex);
@@ -352,6 +405,8 @@ static void export_take(struct export *ex, redisReply *reply)
     memmove(ex->due, ex->due + 1, ex->n_due * sizeof(ex->due[0]));
     if (is_scan) {
         export_take_scan(ex, reply);
+    } else if (ex->n_due == 0 && page->reply != NULL) {
+        export_ask(ex, page);
     }
 }
 

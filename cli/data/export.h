@@ -20,7 +20,8 @@
  * A collection is read on a second connection (fetch.h). While collections are
  * frequent, a node is asked for DUMP instead of GET, so that only huge ones
  * need that. To leave those out, MEMORY USAGE of each key precedes the page and
- * its SCAN. */
+ * its SCAN. If a page that got GET has many collections, all outstanding
+ * replies are dropped, and the rest of the page is requested in that way. */
 #ifndef CLI_DATA_EXPORT_H
 #define CLI_DATA_EXPORT_H
 
@@ -32,7 +33,9 @@ enum {
     EXPORT_STALL_MS = 3000,
     EXPORT_RETRY_MS = 100,
     /* Collections are frequent above one in this number of keys so far. */
-    EXPORT_KEYS_PER_COLLECTION = 500
+    EXPORT_KEYS_PER_COLLECTION = 500,
+    /* A page that got GET is requested again after this many collections. */
+    EXPORT_FETCHES_MAX = 16
 };
 
 /* The keys of one SCAN reply. */
@@ -42,7 +45,8 @@ struct export_page {
     size_t at;              /* the first key that is not written yet */
     /* For each key, whether it gets DUMP instead of GET; owned; NULL: none. */
     bool *dumps;
-    size_t n_sizes;    /* replies to MEMORY USAGE so far */
+    size_t n_sizes;    /* the key of the next reply to MEMORY USAGE */
+    size_t n_fetches;  /* collections that were read on the second connection */
     redisReply *value; /* of that key, while its expiry is outstanding */
 };
 
@@ -69,7 +73,8 @@ struct export
     struct export_page pages[2]; /* the older one first */
     enum export_due due[EXPORT_DUE_MAX];
     size_t n_due;
-    char *request; /* encoded commands */
+    size_t n_dropped; /* unwanted replies that precede those */
+    char *request;    /* encoded commands */
     size_t request_size;
     size_t request_size_max;
     size_t request_sent;

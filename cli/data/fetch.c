@@ -46,6 +46,29 @@ static void fail(struct fetch *f, int rc, const char *problem)
     }
 }
 
+/* ---- rights ---- */
+
+bool fetch_is_denied(const struct fetch *f, const char *name)
+{
+    for (const char *at = f->denied; (at = strstr(at, name)) != NULL; at++) {
+        if (at[-1] == ' ' && at[strlen(name)] == ' ') {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Remember the command if the error denies it for all keys. */
+static void note_denial(struct fetch *f, const char *name, const char *error)
+{
+    size_t size = strlen(f->denied);
+
+    if (strstr(error, "NOPERM") != NULL && strstr(error, " to run ") != NULL &&
+        !fetch_is_denied(f, name)) {
+        (void)snprintf(f->denied + size, sizeof f->denied - size, " %s ", name);
+    }
+}
+
 /* ---- DUMP ---- */
 
 struct pass {
@@ -126,8 +149,17 @@ static int send_pattern(struct reading *r, const char *pattern,
     (void)snprintf(numbers[0], sizeof numbers[0], "%.*s", (int)sizes[0],
                    args[0]);
     args[0] = numbers[0];
-    return client_call(f->client, CLIENT_READ, &command,
-                       clock_now_ms() + f->timeout_ms, reply, &f->info);
+    if (fetch_is_denied(f, args[0])) {
+        err_set(&f->info, ERR_ACCESS, "NOPERM this user may not run %s",
+                args[0]);
+        return EXIT_CODE_REFUSED;
+    }
+    int code = client_call(f->client, CLIENT_READ, &command,
+                           clock_now_ms() + f->timeout_ms, reply, &f->info);
+    if (code == EXIT_CODE_REFUSED) {
+        note_denial(f, args[0], f->info.message);
+    }
+    return code;
 }
 
 static bool says(const struct fetch *f, const char *words)
@@ -277,6 +309,9 @@ static bool answers_with(struct fetch *f, const char *name, int type)
         return false;
     }
     bool is_wanted = reply->type == type;
+    if (reply->type == REDIS_REPLY_ERROR) {
+        note_denial(f, "WATCH", reply->str); /* it is useless alone */
+    }
     freeReplyObject(reply);
     return is_wanted;
 }
@@ -693,6 +728,8 @@ static bool write_through(struct fetch *f, FILE *file)
     writer.commands = (struct part_commands){0};
     draft.writer = &writer;
     read_pages(&r);
+    memcpy(f->denied, draft.denied, sizeof f->denied);
+    f->hides_field_expiry = draft.hides_field_expiry;
     bool is_exact = draft.code == EXIT_CODE_OK && !r.is_inexact &&
                     value_write_end(&writer) == 0 && fflush(file) == 0 &&
                     !ferror(file) && fseek(file, 0, SEEK_SET) == 0;
@@ -733,9 +770,12 @@ static void write_dump_or_pages(struct reading *r, const redisReply *dump)
 {
     if (dump == NULL || dump->type == REDIS_REPLY_ERROR) {
         const char *why = dump != NULL ? dump->str : r->fetch->info.message;
+        r->fetch->may_dump &= strstr(why, "NOPERM") == NULL;
         r->is_large |= strstr(why, "NOPERM") == NULL;
+        note_denial(r->fetch, "DUMP", why);
         read_pages(r);
     } else if (dump->type == REDIS_REPLY_STRING) {
+        r->fetch->may_dump = true;
         write_dump(r->fetch, text_of(dump));
     }
 }
@@ -778,7 +818,7 @@ static void read_from_node(struct reading *r)
     if ((r->is_large && write_exact_pages(f)) || f->code != EXIT_CODE_OK) {
         return;
     }
-    reply = r->is_large ? await_dump(f) : NULL;
+    reply = r->is_large && !fetch_is_denied(f, "DUMP") ? await_dump(f) : NULL;
     if (reply == NULL) {
         reply = try_call(r, "DUMP k");
     }

@@ -9,12 +9,14 @@
  * 3. Pages that are written at once. They count in n_changed unless WATCH shows
  *    that the key has not changed.
  * A collection of a Redis is read in pages without WATCH. Reads are retried as
- * in client.h. */
+ * in client.h. A command that the user may not run is sent only once. */
 #ifndef CLI_DATA_FETCH_H
 #define CLI_DATA_FETCH_H
 
 #include "cli/cluster/client.h"
 #include "cli/data/value_write.h"
+
+enum { FETCH_DENIED_MAX = 256 };
 
 struct fetch {
     struct client *client;       /* retained */
@@ -26,7 +28,10 @@ struct fetch {
     uint64_t n_changed, n_module_keys;
     bool lacks_field_expiry; /* the server does not know HPEXPIRETIME */
     bool hides_field_expiry; /* the user may not call it */
-    bool hides_keyspace;  /* nor INFO, so fields are written without expiry */
+    bool hides_keyspace; /* nor INFO, so fields are written without expiry */
+    bool may_dump; /* the last DUMP was not denied; false before the first */
+    /* The commands that were denied, each between spaces. */
+    char denied[FETCH_DENIED_MAX];
     int code;             /* exit code; nothing is read after a failure */
     struct err_info info; /* the failure */
 };
@@ -34,6 +39,9 @@ struct fetch {
 /* Whether a reply to MEMORY USAGE, which may be an error, is that of a key that
  * should be read in pages. */
 bool fetch_is_huge(const redisReply *usage);
+
+/* Whether the server has denied this command, whose name is in upper case. */
+bool fetch_is_denied(const struct fetch *f, const char *name);
 
 /* Write a key, unless it is absent. dump is the node's reply to DUMP of this
  * key, which may be an error, or NULL if DUMP was not sent yet. All arguments

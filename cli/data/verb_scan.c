@@ -15,6 +15,7 @@
 struct scan_verb {
     const struct invocation *in;
     struct client client;
+    struct fetch fetch; /* keeps the denied commands between keys */
     struct scan scan;
     /* Print or delete a page of keys. Returns an exit code. */
     int (*take_page)(struct scan_verb *s, const redisReply *keys);
@@ -110,15 +111,17 @@ static int print_collection(struct scan_verb *s, const redisReply *key)
     struct value_writer writer = {
         .out = stdout,
         .format = verb_wants_json(s->in) ? RECORD_JSONL : RECORD_TSV};
-    struct fetch f = {.client = &s->client,
-                      .writer = &writer,
-                      .timeout_ms = verb_timeout_ms(s->in)};
+    struct fetch *f = &s->fetch;
+    f->client = &s->client;
+    f->writer = &writer;
+    f->timeout_ms = verb_timeout_ms(s->in);
     int code = fetch_value(
-        &f, (struct bytes){(const uint8_t *)key->str, key->len}, 0, NULL);
-    s->info = f.info;
+        f, (struct bytes){(const uint8_t *)key->str, key->len}, 0, NULL);
+    f->writer = NULL;
+    s->info = f->info;
     s->n_left -= writer.n_written;
     s->n_collections += writer.n_written;
-    s->n_inexact += f.n_changed + f.n_module_keys;
+    s->n_inexact = f->n_changed + f->n_module_keys;
     value_write_close(&writer);
     return code;
 }

@@ -1,10 +1,12 @@
 #!/usr/bin/python3
 """An export has all data or fails, and stays private. Arguments: concordctl concordkv."""
+import collections
+import itertools
 import json
 import os
 import unittest
 
-from testbed import Cluster, Ctl, Redis, take_programs, until
+from testbed import Cluster, Connection, Ctl, Redis, take_programs, until
 
 CTL, PROGRAM = take_programs()
 
@@ -68,6 +70,45 @@ class Export(unittest.TestCase):
             self.node.call('ACL', 'SETUSER', 'few', right)
             self.check_needs_partial('all.jsonl --user few', 'cannot read the other', **login)
             self.assertEqual(self.keys('--user', 'few', '--db', 0, **login), [(None, 'a')])
+
+    def fill_with_collections(self):
+        """Several pages of hashes, between pages of strings. Returns all keys in order."""
+        keys = [f'{group}{i:04}' for group in 'bcd' for i in range(1500)]
+        self.node.inline(*(f'HSET {key} f {key}' if key[0] == 'c' else f'SET {key} {key}'
+                           for key in keys))
+        return keys
+
+    def check_export(self, keys, *options, **how):
+        rows = map(json.loads, self.ctl('export', *options, **how).splitlines())
+        self.assertEqual([(row['key'], row['value']) for row in rows],
+                         [('a', '0'), *((k, [['f', k]] if k[0] == 'c' else k) for k in keys)])
+
+    def test_small_collections_share_round_trips(self):
+        keys = self.fill_with_collections()
+        with Connection(self.node.port) as monitor:
+            monitor.call('MONITOR')
+            self.check_export(keys)
+            self.node.call('GET', 'end')
+            lines = itertools.takewhile(lambda line: '"end"' not in line, iter(monitor.receive, 0))
+            clients = collections.Counter(line.split()[2] for line in lines if '"DUMP"' in line)
+        self.assertEqual(min(clients.values()), 16)  # on the second connection
+
+    def test_denied_command_is_sent_once(self):
+        keys = self.fill_with_collections()
+        self.addCleanup(self.node.call, 'ACL', 'DELUSER', 'few')
+        for rule in '-memory', '-dump':
+            self.node.call(*'ACL SETUSER few reset on >secret ~* +@all'.split(), rule)
+            before = int(self.node.info()['acl_access_denied_cmd'])
+            self.check_export(keys, '--user', 'few', env={'CONCORDKV_PASSWORD': 'secret'})
+            self.assertEqual(int(self.node.info()['acl_access_denied_cmd']), before + 1)
+
+    def test_scores_have_the_digits_of_printf(self):
+        scores = [1, -1, 100, 0.1, -0.5, 0.0001, 0.00001, 12.000001, 1 / 3, 0.1 + 0.2, 0,
+                  999999999.999999, 1e9, 1e15, 10.01]
+        self.node.call('ZADD', 'z', *(word for s in scores for word in (repr(s), repr(s))))
+        row = json.loads(self.ctl('export --match z'), parse_float=str, parse_int=str)
+        self.assertEqual(dict(row['value']), {
+            repr(s): '%.*g' % (15 if float('%.15g' % s) == s else 17, s) for s in scores})
 
     def start_redis(self, label, *options):
         redis = self.enterContext(Redis(self.dir, *options, label=label)).start()
