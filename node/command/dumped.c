@@ -389,17 +389,47 @@ static struct stream_id id_of(struct rdb_id id)
 
 void dumped_open(struct dumped *d)
 {
+    d->n_values = d->n_bytes = 0;
     if (d->stream.c.type == STORE_STREAM) {
         stream_load(&d->stream);
     }
 }
 
-static int add_element(struct collection *c, const struct rdb_part *part)
+static void push_values(struct dumped *d)
 {
+    collection_push(&d->stream.c, true, d->values, d->n_values);
+    d->n_values = d->n_bytes = 0;
+}
+
+/* Values wait only once the list has an id. Taking the id changes the state, so
+ * it must happen at the same element in all releases, also before an error. */
+static void add_to_list(struct dumped *d, struct bytes value)
+{
+    struct collection *c = &d->stream.c;
+
+    if (d->n_values == sizeof d->values / sizeof *d->values ||
+        value.size > sizeof d->space - d->n_bytes) {
+        push_values(d);
+    }
+    if (c->head.id == 0 || value.size > sizeof d->space) {
+        collection_insert(c, c->count, value);
+        return;
+    }
+    if (value.size > 0) {
+        memcpy(d->space + d->n_bytes, value.data, value.size);
+    }
+    d->values[d->n_values++] =
+        (struct bytes){d->space + d->n_bytes, value.size};
+    d->n_bytes += value.size;
+}
+
+static int add_element(struct dumped *d, const struct rdb_part *part)
+{
+    struct collection *c = &d->stream.c;
     uint8_t number[SCORE_SIZE];
 
     if (c->type == STORE_LIST) {
-        collection_insert(c, c->count, part->name);
+        add_to_list(d, part->name);
         return 0;
     }
     if (part->time_ms != 0) {
@@ -454,7 +484,7 @@ int dumped_add(struct dumped *d, const struct rdb_part *part)
 
     switch (part->kind) {
     case RDB_PART_ELEMENT:
-        return add_element(&s->c, part);
+        return add_element(d, part);
     case RDB_PART_ENTRY:
         if (stream_entry_size(part->n_pairs, part->pairs) > STREAM_ENTRY_MAX) {
             return ERR_TOOBIG;
@@ -473,6 +503,7 @@ int dumped_add(struct dumped *d, const struct rdb_part *part)
 
 int dumped_save(struct dumped *d)
 {
+    push_values(d);
     return d->stream.c.type == STORE_STREAM ? stream_save(&d->stream)
                                             : collection_save(&d->stream.c);
 }

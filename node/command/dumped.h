@@ -35,6 +35,10 @@ struct dumped {
     struct stream stream;
     struct stream_group group;
     uint64_t consumer;
+    /* Values of a large list, which wait in `space` to be pushed together. */
+    struct bytes values[256];
+    size_t n_values, n_bytes;
+    uint8_t space[8192];
 };
 
 void dumped_open(struct dumped *d);

@@ -46,9 +46,7 @@ static void push(struct command_env *env, bool may_create, uint32_t argc,
     if (!command_may_add_arguments(env, argc - 2, 2, argc, argv, reply)) {
         return;
     }
-    for (uint32_t i = 2; i < argc; i++) {
-        collection_insert(&c, rank_at(&c, end, 0), argv[i]);
-    }
+    collection_push(&c, end == LISTS_RIGHT, argv + 2, argc - 2);
     if (command_save(env, &c, push_events[end], reply)) {
         resp_integer(reply, (int64_t)c.count);
     }

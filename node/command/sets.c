@@ -6,12 +6,9 @@
 
 /* ---- writes ---- */
 
-/* Add a member, and return true if it is new. An existing member is not written
- * again, so that WATCH sees no change. */
 static bool add(struct collection *c, struct bytes name)
 {
-    return !collection_get(c, name, NULL) &&
-           collection_put(c, name, (struct bytes){NULL, 0});
+    return collection_put(c, name, (struct bytes){NULL, 0});
 }
 
 void command_sadd(struct command_env *env, uint32_t argc,

@@ -157,8 +157,11 @@ static void visit_unless_seen(struct combination *k, struct bytes name)
 static void visit_with_searches(struct combination *k, struct bytes name)
 {
     for (uint32_t i = 1; i < k->n_sets; i++) {
-        if (!take_search(k, name) || collection_get(&k->sets[i], name, NULL) !=
-                                         (k->operation == INTERSECTION)) {
+        if (!take_search(k, name) ||
+            (i == 1 && k->seen.slots != NULL
+                 ? seen_find(k, name)->data != NULL
+                 : collection_get(&k->sets[i], name, NULL)) !=
+                (k->operation == INTERSECTION)) {
             return;
         }
     }
@@ -196,6 +199,28 @@ static void visit(struct combination *k, const struct collection *set,
 
 /* ---- operations ---- */
 
+/* A search reads all of a packed set, so `seen` stands in for the second set if
+ * that is packed. The counted work stays that of the searches. */
+static void search_others(struct combination *k)
+{
+    enum { SEARCHES_MIN = 16 };
+    struct bytes slots[3 * PACKED_COUNT_MAX + 1];
+    struct collection_iter it;
+    struct element e;
+
+    if (k->n_sets > 1 && k->sets[1].head.id == 0 &&
+        k->sets[0].count >= SEARCHES_MIN) {
+        k->seen = (struct seen){slots, 3 * k->sets[1].count + 1};
+        memset(slots, 0, k->seen.n_slots * sizeof *slots);
+        collection_seek(&it, &k->sets[1], 0, false);
+        while (collection_next(&it, &e)) {
+            (void)seen_add(k, e.name);
+        }
+    }
+    visit(k, &k->sets[0], visit_with_searches);
+    k->seen.slots = NULL;
+}
+
 static void intersect(struct combination *k)
 {
     struct collection first = k->sets[0];
@@ -206,7 +231,7 @@ static void intersect(struct combination *k)
     }
     k->sets[0] = k->sets[smallest];
     k->sets[smallest] = first;
-    visit(k, &k->sets[0], visit_with_searches);
+    search_others(k);
 }
 
 static void unite(struct combination *k)
@@ -228,7 +253,7 @@ static void subtract(struct combination *k)
 
     if (n_first * (k->n_sets - 1) * COMMAND_WORK_SEARCH <=
         (n_first + n_others) * (seen_work(k->env) + COMMAND_WORK_VISIT)) {
-        visit(k, &k->sets[0], visit_with_searches);
+        search_others(k);
         return;
     }
     seen_init(k, n_others);

@@ -353,6 +353,7 @@ static bool collect_values(struct sort *s, const struct entry *entries,
             !command_may_add(s->env, 1, value.size, s->reply)) {
             return false;
         }
+        value = present(value);
         buffer_append(values, &value, sizeof value);
     }
     if (values->failed) {
@@ -367,16 +368,11 @@ static void store_values(struct sort *s, const struct entry *entries,
     struct command_env *env = s->env;
     struct buffer values = {0};
     struct collection list;
-    struct bytes value;
 
     if (collect_values(s, entries, n, &values)) {
         collection_create(&list, env->store, env->db, s->argv[s->options.store],
                           STORE_LIST);
-        for (uint64_t i = 0; i < n; i++) {
-            memcpy(&value, buffer_data(&values) + i * sizeof value,
-                   sizeof value);
-            collection_insert(&list, list.count, present(value));
-        }
+        collection_push(&list, true, (const void *)buffer_data(&values), n);
         command_save_result(env, &list, "sortstore", s->reply);
     }
     buffer_close(&values);

@@ -220,7 +220,7 @@ static void reply_owners(struct command_env *env, struct stream *s,
 
     stream_seek(&it, s, stream_consumers(s, g), false);
     while (stream_next_consumer(&it, &consumer)) {
-        uint64_t n = stream_all_pendings(s, g, consumer.number).n;
+        uint64_t n = collection_count_owned(&s->c, consumer.number);
         char text[NUMBER_TEXT_MAX];
 
         if (n > 0) {

@@ -128,7 +128,7 @@ static bool reply_consumers(struct info *in, const struct stream_group *g,
             put_number(in, "seen-time", consumer.seen_ms);
         } else {
             put_number(in, "pending",
-                       stream_all_pendings(&in->s, g, consumer.number).n);
+                       collection_count_owned(&in->s.c, consumer.number));
             put_number(in, "idle",
                        (uint64_t)stream_idle_ms(in->env, consumer.seen_ms));
         }

@@ -387,29 +387,34 @@ static bool reply_source(struct command_env *env, const struct stream_read *r,
                                                    false, reply, start);
 }
 
+enum { BATCH = 32 };
+
 /* Position the iterator on element i of the range. Updating a pending entry
- * invalidates the iterator, so callers seek again for each element. Such
+ * invalidates the iterator, so callers read a batch before they update it. Such
  * updates do not shift the ranks of the range. */
-static void seek_one(struct stream_iter *it, struct source *from, uint64_t i)
+static void seek_batch(struct stream_iter *it, struct source *from, uint64_t i)
 {
-    stream_seek(
-        it, &from->s,
-        (struct stream_range){from->range.rank + i, 1, from->range.by_owner},
-        false);
+    struct stream_range rest = {from->range.rank + i, from->range.n - i,
+                                from->range.by_owner};
+
+    stream_seek(it, &from->s, stream_limit(rest, BATCH, false), false);
 }
 
 static void deliver_again(const struct command_env *env, struct source *from)
 {
-    for (uint64_t i = 0; i < from->range.n; i++) {
-        struct stream_pending p;
+    for (uint64_t i = 0; i < from->range.n; i += BATCH) {
+        struct stream_pending batch[BATCH];
         struct stream_iter it;
+        size_t n = 0;
 
-        seek_one(&it, from, i);
-        if (stream_next_pending(&it, &p) &&
-            stream_get_entry(&from->s, p.id, NULL)) {
-            p.delivered_ms = command_record_ms(env);
-            p.n_deliveries++;
-            (void)stream_put_pending(&from->s, &from->group, &p);
+        seek_batch(&it, from, i);
+        while (n < BATCH && stream_next_pending(&it, &batch[n])) {
+            n += stream_get_entry(&from->s, batch[n].id, NULL);
+        }
+        for (struct stream_pending *p = batch; p < batch + n; p++) {
+            p->delivered_ms = command_record_ms(env);
+            p->n_deliveries++;
+            (void)stream_put_pending(&from->s, &from->group, p);
         }
     }
 }
@@ -419,28 +424,27 @@ static void deliver_new(const struct command_env *env, struct source *from,
 {
     struct stream_id first_id = stream_end_id(&from->s, false);
     struct stream_group *g = &from->group;
-    struct stream_iter it;
-    struct stream_entry e;
 
-    for (uint64_t i = 0; i < from->range.n; i++) {
-        if (i == 0) {
-            stream_seek(&it, &from->s, from->range, false);
-        } else if (!no_ack) {
-            seek_one(&it, from, i);
+    for (uint64_t i = 0; i < from->range.n; i += BATCH) {
+        struct stream_id ids[BATCH];
+        struct stream_iter it;
+        struct stream_entry e;
+        size_t n = 0;
+
+        seek_batch(&it, from, i);
+        while (n < BATCH && stream_next_entry(&it, &e)) {
+            ids[n++] = e.id;
+            g->last_id = e.id;
+            g->n_read =
+                stream_count_through(&from->s, first_id, e.id,
+                                     g->n_read == STREAM_READ_UNKNOWN
+                                         ? STREAM_READ_UNKNOWN
+                                         : (int64_t)((uint64_t)g->n_read + 1));
         }
-        if (!stream_next_entry(&it, &e)) {
-            break;
-        }
-        g->last_id = e.id;
-        g->n_read =
-            stream_count_through(&from->s, first_id, e.id,
-                                 g->n_read == STREAM_READ_UNKNOWN
-                                     ? STREAM_READ_UNKNOWN
-                                     : (int64_t)((uint64_t)g->n_read + 1));
-        if (!no_ack) {
+        for (size_t k = 0; k < n && !no_ack; k++) {
             (void)stream_put_pending(
                 &from->s, g,
-                &(struct stream_pending){e.id, from->consumer.number,
+                &(struct stream_pending){ids[k], from->consumer.number,
                                          command_record_ms(env), 1});
         }
     }

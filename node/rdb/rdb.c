@@ -18,7 +18,7 @@ enum {
 /* ---- CRC-64 ---- */
 
 /* tables[k][b] is the checksum of the byte b, followed by k zeroes. */
-static uint64_t tables[8][256];
+static uint64_t tables[16][256];
 static pthread_once_t tables_once = PTHREAD_ONCE_INIT;
 
 static void fill_tables(void)
@@ -32,7 +32,7 @@ static void fill_tables(void)
         }
         tables[0][b] = crc;
     }
-    for (unsigned k = 1; k < 8; k++) {
+    for (unsigned k = 1; k < 16; k++) {
         for (unsigned b = 0; b < 256; b++) {
             uint64_t crc = tables[k - 1][b];
             tables[k][b] = (crc >> 8) ^ tables[0][crc & 0xff];
@@ -45,13 +45,18 @@ uint64_t rdb_checksum(uint64_t crc, const void *data, size_t size)
     const uint8_t *at = data;
 
     (void)pthread_once(&tables_once, fill_tables);
-    for (; size >= 8; size -= 8, at += 8) {
+    /* The second word does not wait for the checksum so far. */
+    for (; size >= 16; size -= 16, at += 16) {
         uint64_t word, next = 0;
         memcpy(&word, at, sizeof word);
         crc ^= le64toh(word);
 #pragma GCC unroll 8
         for (unsigned k = 0; k < 8; k++) {
-            next ^= tables[7 - k][(crc >> (8 * k)) & 0xff];
+            next ^= tables[7 - k][at[8 + k]];
+        }
+#pragma GCC unroll 8
+        for (unsigned k = 0; k < 8; k++) {
+            next ^= tables[15 - k][(crc >> (8 * k)) & 0xff];
         }
         crc = next;
     }
@@ -140,8 +145,12 @@ bool rdb_decode_lzf(const uint8_t *data, size_t size, uint8_t *out,
             return false;
         }
         to = byte_put_space(&w, n);
-        for (size_t i = 0; to != NULL && i < n; i++) {
-            to[i] = to[(ptrdiff_t)i - (ptrdiff_t)distance]; /* may overlap */
+        /* The bytes repeat if they overlap, so each copy doubles the next. */
+        for (; to != NULL && n > 0; distance *= 2) {
+            size_t part = n < distance ? n : distance;
+            memcpy(to, to - distance, part);
+            to += part;
+            n -= part;
         }
     }
     return !r.failed && !w.failed && w.at == w.end;

@@ -275,6 +275,9 @@ static bool put_packed(struct collection *c, const struct element *e)
     struct packed_at at;
     bool found = packed_find(&c->packed, e->name, &at);
 
+    if (found && c->type == STORE_SET) {
+        return true;
+    }
     if (!fits(c, found ? &at : NULL, e)) {
         return false;
     }
@@ -490,6 +493,18 @@ void collection_insert(struct collection *c, uint64_t rank, struct bytes value)
     put_at(c, rank, 0, value);
 }
 
+void collection_push(struct collection *c, bool at_end,
+                     const struct bytes *values, size_t n)
+{
+    for (size_t i = 0; i < n && !c->store->has_failed;) {
+        collection_insert(c, at_end ? c->count : 0, values[i++]);
+        if (i < n && values[i].size <= RUN_VALUE_MAX && !is_packed(c) &&
+            !c->store->has_failed) {
+            i += unpacked_push(c, at_end, values + i, n - i);
+        }
+    }
+}
+
 void collection_append(struct collection *c, const struct collection *from,
                        uint64_t rank, uint64_t n)
 {
@@ -504,14 +519,19 @@ void collection_append(struct collection *c, const struct collection *from,
         return;
     }
     while (n > 0 && !c->store->has_failed) {
-        uint64_t n_added = is_packed(c) ? 0 : unpacked_append(c, from, rank, n);
+        struct bytes values[RUN_COUNT_MAX];
+        struct collection_iter it;
+        struct element e;
+        size_t n_values = 0;
 
-        if (n_added == 0) {
-            collection_insert(c, c->count, collection_at(from, rank).value);
-            n_added = 1;
+        collection_seek(&it, from, rank, false);
+        while (n_values < n && n_values < RUN_COUNT_MAX &&
+               collection_next(&it, &e)) {
+            values[n_values++] = e.value;
         }
-        rank += n_added;
-        n -= n_added;
+        collection_push(c, true, values, n_values);
+        rank += n_values;
+        n -= n_values;
     }
 }
 
@@ -533,6 +553,12 @@ uint64_t collection_rank_of_number(const struct collection *c,
     }
     packed_find_sorted(&c->packed, &e, &at);
     return at.rank;
+}
+
+uint64_t collection_count_owned(const struct collection *c, uint64_t owner)
+{
+    pace(c, 0);
+    return is_packed(c) ? 0 : unpacked_count_owned(c, owner);
 }
 
 uint64_t collection_rank_of_name(const struct collection *c, struct bytes name)

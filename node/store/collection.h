@@ -112,7 +112,8 @@ void collection_copy(struct collection *to, const struct collection *from);
  * false if there is no such element. */
 bool collection_get(const struct collection *c, struct bytes name,
                     struct bytes *value);
-/* Add an element or replace its value. True if it is new. */
+/* Add an element or replace its value. True if it is new. An existing member of
+ * a set is not written again, so that WATCH sees no change. */
 bool collection_put(struct collection *c, struct bytes name,
                     struct bytes value);
 /* Remove an element. True if it existed. */
@@ -184,6 +185,10 @@ void collection_remove_range(struct collection *c, uint64_t rank, uint64_t n);
 /* Lists: insert an element so that it has this rank, which is at most
  * `count`. */
 void collection_insert(struct collection *c, uint64_t rank, struct bytes value);
+/* Lists: insert n values, one after the other, at the end or at rank 0. They
+ * must not be borrowed from this list. */
+void collection_push(struct collection *c, bool at_end,
+                     const struct bytes *values, size_t n);
 /* Lists: append n elements of `from`, starting at a rank. c must come from
  * collection_create, and must have changed only by appending. `from` may lose
  * these elements, so c must then be saved under the key of `from`. */
@@ -210,6 +215,8 @@ uint64_t collection_rank_of_name(const struct collection *c, struct bytes name);
  * also be visited in a second order: by owner, then by name. */
 bool collection_put_owned(struct collection *c, struct bytes name,
                           struct bytes value);
+/* Count the elements of an owner, whose number is stored big-endian. */
+uint64_t collection_count_owned(const struct collection *c, uint64_t owner);
 /* Start an iterator over the elements of collection_put_owned, sorted by owner
  * and name. rank comes from collection_rank_of_number. collection_next then
  * returns only the owner as the value. */

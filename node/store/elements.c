@@ -258,14 +258,9 @@ int elements_add(struct store *s, struct store_db *map, struct store_item *item)
 static int set_item(struct store *s, struct store_db *map, struct bytes key,
                     struct bytes value, uint8_t type, uint64_t expire_ms)
 {
-    struct tree_position position;
-    struct store_item **slot =
-        tree_locate(&map->tree, key, s->epoch, &position);
+    struct store_item **slot = lookup_element(s, map, key, s->epoch);
     int rc = 0;
 
-    if (slot != NULL) {
-        node_drop_totals(position.node);
-    }
     if (is_own_entry(key, type) && slot == NULL) {
         return elements_add(s, map,
                             store_item_new(key, value, type, 0, s->epoch));
@@ -313,8 +308,8 @@ int elements_set(struct store *s, struct store_db *map, struct bytes key,
                                                             type, expire_ms);
 }
 
-static int delete_item(struct store *s, struct store_db *map,
-                       struct store_item *item)
+int elements_take(struct store *s, struct store_db *map,
+                  struct store_item *item)
 {
     int rc = order_remove(s, map, item);
 
@@ -326,7 +321,7 @@ int elements_delete_item(struct store *s, struct store_db *map,
 {
     struct store_item **slot = tree_find(&map->tree, key, 0);
 
-    return slot != NULL ? delete_item(s, map, *slot) : ERR_NOTFOUND;
+    return slot != NULL ? elements_take(s, map, *slot) : ERR_NOTFOUND;
 }
 
 int elements_delete(struct store *s, struct store_db *map, struct bytes key)
@@ -340,7 +335,7 @@ int elements_delete(struct store *s, struct store_db *map, struct bytes key)
         return ERR_NOTFOUND;
     }
     return item_is_run(spot.item) ? runs_remove(s, map, &spot, 1)
-                                  : delete_item(s, map, spot.item);
+                                  : elements_take(s, map, spot.item);
 }
 
 /* ---- deleted collections ---- */

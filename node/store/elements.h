@@ -58,6 +58,9 @@ int elements_set(struct store *s, struct store_db *map, struct bytes key,
                  struct bytes value, uint8_t type, uint64_t expire_ms);
 /* Delete one element. Errors: ERR_NOTFOUND, ERR_NOMEM. */
 int elements_delete(struct store *s, struct store_db *map, struct bytes key);
+/* The same without a search, for an item of the map. Errors: ERR_NOMEM. */
+int elements_take(struct store *s, struct store_db *map,
+                  struct store_item *item);
 /* Mark all elements of the collection with this id as deleted; elements_reclaim
  * frees them later. Errors: ERR_NOMEM. */
 int elements_drop(struct store *s, struct store_db *map, uint64_t id);

@@ -153,6 +153,10 @@ static inline void store_use(struct store *s, const struct store_db *db)
 /* As tree_find, in the tree of a map. */
 struct store_item **lookup_find(struct store *s, unsigned db, struct bytes key,
                                 uint32_t epoch);
+/* The same for an element that is an item of its own. With the store's epoch,
+ * the caller may change that item. */
+struct store_item **lookup_element(struct store *s, const struct store_db *map,
+                                   struct bytes key, uint32_t epoch);
 /* As tree_insert, in the tree of a map. */
 int lookup_insert(struct store *s, struct tree *t, struct store_item *item);
 /* Required whenever the tree of a map loses an item or is replaced. */

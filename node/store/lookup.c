@@ -6,10 +6,16 @@
  * in their trees. A cached position is used only if the key is still there. Any
  * change that may free a leaf invalidates all positions.
  *
+ * For a large collection, the cache has the leaf of the last search. The next
+ * one often ends there too: a command reads an element and then changes it, or
+ * visits elements in their order.
+ *
  * `epoch` is 0 for a read. A write passes the store's epoch, a counter that
  * each snapshot raises, so that the next incremental snapshot finds the change.
  */
 #include "node/store/internal.h"
+#include "node/store/node.h"
+#include "node/store/place.h"
 
 /* Prefetch only in larger trees: a small tree is already in the processor's
  * cache. */
@@ -27,23 +33,62 @@ static void cache_put(struct store *s, unsigned db, uint64_t hash,
         position, s->lookup_generation, (uint32_t)(hash >> 32), db};
 }
 
+/* Its node is NULL if the cache has no position for this hash. */
+static struct tree_position cache_get(const struct store *s, unsigned db,
+                                      uint64_t hash)
+{
+    const struct lookup *last = &s->lookups[hash % LOOKUP_CACHE_SIZE];
+
+    return last->tag == hash >> 32 && last->db == db &&
+                   last->generation == s->lookup_generation
+               ? last->position
+               : (struct tree_position){NULL, 0, 0};
+}
+
 struct store_item **lookup_find(struct store *s, unsigned db, struct bytes key,
                                 uint32_t epoch)
 {
     uint64_t hash = hash_of(db, key);
-    const struct lookup *last = &s->lookups[hash % LOOKUP_CACHE_SIZE];
+    struct tree_position position = cache_get(s, db, hash);
     struct store_item **slot = NULL;
-    struct tree_position position = last->position;
     bool is_known = false;
 
-    if (last->tag == hash >> 32 && last->db == db &&
-        last->generation == s->lookup_generation) {
+    if (position.node != NULL) {
         slot = tree_find_at(position, key, epoch);
         is_known = slot != NULL || tree_lacks_at(position, key);
     }
     if (!is_known) {
         slot = tree_locate(&s->dbs[db].tree, key, epoch, &position);
         cache_put(s, db, hash, position);
+    }
+    s->has_missed = slot == NULL;
+    s->missed_path = position.path;
+    return slot;
+}
+
+struct store_item **lookup_element(struct store *s, const struct store_db *map,
+                                   struct bytes key, uint32_t epoch)
+{
+    unsigned db = (unsigned)(map - s->dbs);
+    uint64_t id = place_get_number(key.data);
+    struct tree_position position = cache_get(s, db, id);
+    struct tree_node *leaf = position.node;
+    struct store_item **slot = NULL;
+    bool is_known = false;
+
+    /* If the leaf has the epoch, so have all nodes above it. */
+    if (leaf != NULL && leaf->newest >= epoch) {
+        unsigned at = node_lower(leaf, key, &is_known);
+
+        slot = is_known ? (struct store_item **)&leaf->keys[at] : NULL;
+        is_known |= at > 0 && at < leaf->n;
+    }
+    if (!is_known) {
+        slot = tree_locate(&map->tree, key, epoch, &position);
+        cache_put(s, db, id, position);
+    }
+    if (slot != NULL && epoch == s->epoch) {
+        node_drop_totals(position.node);
     }
     s->has_missed = slot == NULL;
     s->missed_path = position.path;

@@ -6,12 +6,13 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/store/place.h"
 #include "node/store/store.h"
 #include "util/err.h"
 
 enum { COUNT_SIZE = 1, NUMBER_SIZE = 8 };
 
-static struct bytes get_sized(struct byte_reader *r)
+static inline struct bytes get_sized(struct byte_reader *r)
 {
     struct bytes b;
 
@@ -23,7 +24,8 @@ static struct bytes get_sized(struct byte_reader *r)
 
 /* Decode the element at an offset, and return its encoded size; 0 if there is
  * no element. */
-static size_t decode(const struct packed *p, size_t offset, struct element *e)
+static inline __attribute__((always_inline)) size_t
+decode(const struct packed *p, size_t offset, struct element *e)
 {
     struct byte_reader r;
 
@@ -83,15 +85,10 @@ static size_t end_offset(const struct packed *p)
     return p->data.size > 0 ? p->data.size : COUNT_SIZE;
 }
 
-bool packed_first(const struct packed *p, struct packed_at *at)
-{
-    at->rank = 0;
-    at->offset = COUNT_SIZE;
-    at->size = decode(p, at->offset, &at->element);
-    return at->size > 0;
-}
-
-bool packed_advance(const struct packed *p, struct packed_at *at)
+/* The searches inline this and step through a local position, which then stays
+ * in registers. */
+static inline __attribute__((always_inline)) bool
+advance(const struct packed *p, struct packed_at *at)
 {
     at->rank++;
     at->offset += at->size;
@@ -99,22 +96,50 @@ bool packed_advance(const struct packed *p, struct packed_at *at)
     return at->size > 0;
 }
 
+static const struct packed_at before_first = {.rank = -1U,
+                                              .offset = COUNT_SIZE};
+
+bool packed_advance(const struct packed *p, struct packed_at *at)
+{
+    return advance(p, at);
+}
+
+bool packed_first(const struct packed *p, struct packed_at *at)
+{
+    *at = before_first;
+    return packed_advance(p, at);
+}
+
+/* The two bytes before the end of a name. A stored name always has them,
+ * because the count and its size precede it. */
+static uint16_t ending(struct bytes name)
+{
+    uint16_t two;
+
+    memcpy(&two, name.data + name.size - sizeof two, sizeof two);
+    return two;
+}
+
 bool packed_find(const struct packed *p, struct bytes name,
                  struct packed_at *at)
 {
-    bool more = packed_first(p, at);
+    /* Names often begin alike, so their endings are compared first. */
+    uint16_t mask = name.size >= sizeof mask ? UINT16_MAX : 0;
+    uint16_t wanted = mask != 0 ? ending(name) : 0;
+    struct packed_at here = before_first;
 
-    while (more && (at->element.name.size != name.size ||
-                    bytes_compare(at->element.name, name) != 0)) {
-        more = packed_advance(p, at);
+    while (advance(p, &here) && ((ending(here.element.name) & mask) != wanted ||
+                                 here.element.name.size != name.size ||
+                                 bytes_compare(here.element.name, name) != 0)) {
     }
-    return more;
+    *at = here;
+    return here.size > 0;
 }
 
 bool packed_find_rank(const struct packed *p, uint64_t rank,
                       struct packed_at *at)
 {
-    bool more;
+    struct packed_at here = before_first;
 
     if (rank >= packed_count(p)) {
         memset(at, 0, sizeof *at);
@@ -122,28 +147,28 @@ bool packed_find_rank(const struct packed *p, uint64_t rank,
         at->offset = end_offset(p);
         return false;
     }
-    more = packed_first(p, at);
-    while (more && at->rank < rank) {
-        more = packed_advance(p, at);
+    while (advance(p, &here) && here.rank < rank) {
     }
-    return more;
+    *at = here;
+    return here.size > 0;
 }
 
 static bool is_before(const struct element *a, const struct element *b)
 {
-    int order = bytes_compare(a->value, b->value);
+    uint64_t x = place_get_number(a->value.data);
+    uint64_t y = place_get_number(b->value.data);
 
-    return (order != 0 ? order : bytes_compare(a->name, b->name)) < 0;
+    return x != y ? x < y : bytes_compare(a->name, b->name) < 0;
 }
 
 void packed_find_sorted(const struct packed *p, const struct element *e,
                         struct packed_at *at)
 {
-    bool more = packed_first(p, at);
+    struct packed_at here = before_first;
 
-    while (more && is_before(&at->element, e)) {
-        more = packed_advance(p, at);
+    while (advance(p, &here) && is_before(&here.element, e)) {
     }
+    *at = here;
 }
 
 /* ---- changing ---- */

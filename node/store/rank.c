@@ -33,6 +33,24 @@ uint64_t tree_rank(const struct tree *t, struct bytes key)
     return tree_iter_rank(&it);
 }
 
+/* Subtracts the ranks within the lowest node that covers both keys. */
+uint64_t tree_count(const struct tree *t, struct bytes from, struct bytes to)
+{
+    struct tree below = {.root = t->root};
+
+    while (below.root != NULL && !below.root->leaf) {
+        bool found;
+        unsigned next = node_lower(below.root, from, &found);
+
+        next += found;
+        if (next < below.root->n && node_compare(below.root, next, to) <= 0) {
+            break;
+        }
+        below.root = node_children(below.root)[next - 1];
+    }
+    return tree_rank(&below, to) - tree_rank(&below, from);
+}
+
 /* Return the index of the item with this rank in a leaf. Sets *rank to the
  * position within that item if it is a run, else to 0. */
 static unsigned leaf_index(const struct tree_node *n, uint64_t *rank)

@@ -342,6 +342,18 @@ struct checksum128 run_insert(struct store_item *item, unsigned i,
     return hash;
 }
 
+struct checksum128 run_hash(struct store_item *item, unsigned i, unsigned n,
+                            uint32_t *element_max)
+{
+    struct totals t = totals_of(item, i, n);
+
+    hash_add(&writable(item)->sum, t.sum);
+    if (t.element_max > *element_max) {
+        *element_max = (uint32_t)t.element_max;
+    }
+    return t.sum;
+}
+
 void run_overwrite(struct store_item *item, unsigned i, struct bytes value)
 {
     struct run *r = writable(item);
@@ -516,18 +528,6 @@ struct store_item *run_keys(const struct store_item *item)
     return keys;
 }
 
-/* Compute the sum of the hashes of a new run, and raise *element_max to the
- * size of its largest element. */
-static void finish(struct store_item *item, uint32_t *element_max)
-{
-    struct totals t = totals_of(item, 0, run_of(item)->count);
-
-    writable(item)->sum = t.sum;
-    if (t.element_max > *element_max) {
-        *element_max = (uint32_t)t.element_max;
-    }
-}
-
 /* Mark all elements as changed. The first loop sets four slots at a time. */
 static void set_all_dirty(struct run *r)
 {
@@ -570,47 +570,10 @@ struct store_item *run_copy(const struct store_item *item, uint64_t id,
     /* The correction of the sum is valid only for the ids of "movable"
      * collections, whose hashes do not cover the id (head.h). */
     if (!head_id_is_movable(old_id) || !head_id_is_movable(id)) {
-        finish(copy, element_max); /* replaces the corrected sum */
+        writable(copy)->sum = (struct checksum128){0, 0};
+        (void)run_hash(copy, 0, run_of(copy)->count, element_max);
     }
     return copy;
-}
-
-/* This assumes that each element stores two bytes of its key, because
- * neighboring elements nearly always share the other bytes. */
-bool run_list_fits(unsigned n, size_t value_bytes)
-{
-    return n <= RUN_COUNT_MAX &&
-           HEADER_BYTES + (size_t)n * (SLOT_BYTES + 2 + 2) + value_bytes <=
-               BYTES_MAX;
-}
-
-struct store_item *run_of_list(uint64_t id, uint64_t first,
-                               const struct bytes *values, unsigned n,
-                               uint32_t epoch, uint32_t *element_max)
-{
-    uint8_t data[RUN_ID_SIZE + PLACE_NUMBER_SIZE];
-    struct bytes key = {data, sizeof data};
-    size_t suffix_max = 0, size = HEADER_BYTES;
-    struct store_item *item;
-
-    for (uint64_t bits = first ^ (first + n - 1); bits != 0; bits >>= 8U) {
-        suffix_max++;
-    }
-    for (unsigned i = 0; i < n; i++) {
-        size += SLOT_BYTES + 2 + suffix_max + values[i].size;
-    }
-    place_put_number(data, id);
-    place_put_number(data + RUN_ID_SIZE, first);
-    item = allocate(key, size, epoch);
-    if (item == NULL) {
-        return NULL;
-    }
-    for (unsigned i = 0; i < n; i++) {
-        place_put_number(data + RUN_ID_SIZE, first + i);
-        add_element(item, i, key, values[i], DIRTY_NOW);
-    }
-    finish(item, element_max);
-    return item;
 }
 
 /* ---- invariants ---- */

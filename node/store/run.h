@@ -119,13 +119,6 @@ struct store_item *run_keys(const struct store_item *item);
  * the largest element (key and value). */
 struct store_item *run_copy(const struct store_item *item, uint64_t id,
                             uint32_t epoch, uint32_t *element_max);
-/* Create a run of n list elements, whose places (place.h) count up from
- * `first`. run_list_fits must be true for the values. Raises *element_max to
- * the size of the largest element. */
-struct store_item *run_of_list(uint64_t id, uint64_t first,
-                               const struct bytes *values, unsigned n,
-                               uint32_t epoch, uint32_t *element_max);
-bool run_list_fits(unsigned n, size_t value_bytes);
 
 /* ---- changing. The caller holds the only reference. ---- */
 
@@ -149,6 +142,11 @@ void run_touch(struct store_item *item, uint32_t epoch, uint32_t saved_epoch);
 struct checksum128 run_insert(struct store_item *item, unsigned i,
                               struct bytes key, struct bytes value,
                               bool is_hashed);
+/* Add the hashes of n elements from index i on, which the run's sum still
+ * lacks, and return their sum. Raises *element_max to the size of the largest.
+ */
+struct checksum128 run_hash(struct store_item *item, unsigned i, unsigned n,
+                            uint32_t *element_max);
 /* Replace the value of an element by one of the same size. */
 void run_overwrite(struct store_item *item, unsigned i, struct bytes value);
 /* Change a run that is in no tree into what run_copy would return. Both ids

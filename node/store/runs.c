@@ -4,6 +4,7 @@
 #include <assert.h>
 
 #include "node/store/elements.h"
+#include "node/store/place.h"
 #include "util/err.h"
 
 static const struct bytes none = {NULL, 0};
@@ -389,6 +390,22 @@ static int overwrite(const struct target *t, struct runs_spot *spot,
     return rc;
 }
 
+/* Count n elements that were added to a run; the largest has `largest` bytes.
+ */
+static void count_added(struct store *s, struct store_db *map, unsigned n,
+                        struct checksum128 sum, uint64_t n_bytes,
+                        uint64_t largest)
+{
+    hash_add(&map->hash, sum);
+    map->data_bytes += n_bytes;
+    s->counts.data_bytes += n_bytes;
+    s->counts.n_elements += n;
+    s->counts.n_changes += n;
+    if (largest > s->largest.value_bytes) {
+        s->largest.value_bytes = largest;
+    }
+}
+
 int runs_set(struct store *s, struct store_db *map, struct bytes key,
              struct bytes value, uint8_t type, bool *is_set)
 {
@@ -419,17 +436,54 @@ int runs_set(struct store *s, struct store_db *map, struct bytes key,
     rc = rc == 0 ? add(&t, &a, key, value, is_short, &hash, is_set) : rc;
     s->counts.n_replaced += replaces;
     if (*is_set) {
-        hash_add(&map->hash, hash);
-        map->data_bytes += n_bytes;
-        s->counts.data_bytes += n_bytes;
-        s->counts.n_elements++;
+        count_added(s, map, 1, hash, n_bytes, n_bytes);
         s->counts.n_added += !replaces;
-        s->counts.n_changes++;
-        if (n_bytes > s->largest.value_bytes) {
-            s->largest.value_bytes = n_bytes;
-        }
     }
     return rc;
+}
+
+int runs_push(struct store *s, struct store_db *map, struct runs_spot *spot,
+              bool at_end, const struct bytes *values, size_t n_max,
+              uint32_t *element_max)
+{
+    struct target t = {s, &map->tree, map};
+    struct run_key space;
+    struct bytes key = run_key(spot->item, spot->at, &space);
+    uint8_t *place = space.data + RUN_ID_SIZE;
+    uint64_t last = place_get_number(place), step = at_end ? 1 : UINT64_MAX;
+    unsigned count = run_of(spot->item)->count, n = 0;
+    size_t extra = 0, n_bytes = 0;
+    struct checksum128 sum;
+    uint32_t largest = 0;
+
+    key.size = RUN_ID_SIZE + PLACE_NUMBER_SIZE;
+    for (; n < n_max && count + n < RUN_COUNT_MAX &&
+           values[n].size <= RUN_VALUE_MAX;
+         n++) {
+        size_t more;
+
+        place_put_number(place, last + (n + 1) * step);
+        more = extra + run_bytes_for(spot->item, key, values[n].size);
+        if (!run_may_grow(spot->item, more)) {
+            break;
+        }
+        extra = more;
+    }
+    if (n == 0 || prepare(&t, spot, extra) != 0) {
+        return n == 0 ? 0 : ERR_NOMEM;
+    }
+    for (unsigned i = 0; i < n; i++) {
+        place_put_number(place, last + (i + 1) * step);
+        (void)run_insert(spot->item, at_end ? count + i : 0, key, values[i],
+                         false);
+        n_bytes += key.size + values[i].size;
+    }
+    tree_recount(t.tree, &spot->it, (int)n);
+    sum = run_hash(spot->item, at_end ? count : 0, n, &largest);
+    count_added(s, map, n, sum, n_bytes, largest);
+    s->counts.n_added += n;
+    *element_max = largest > *element_max ? largest : *element_max;
+    return 0;
 }
 
 /* ---- deleted keys ---- */

@@ -50,6 +50,12 @@ uint64_t runs_rank(const struct tree *t, struct bytes key);
  * key, and key and value must not point into a run. */
 int runs_set(struct store *s, struct store_db *map, struct bytes key,
              struct bytes value, uint8_t type, bool *is_set);
+/* Push as many of n_max values as fit into the run at `spot`, which must be at
+ * the last element of a list, or without at_end at its first. They get the
+ * places of place_between. Raises *element_max to the size of the largest. */
+int runs_push(struct store *s, struct store_db *map, struct runs_spot *spot,
+              bool at_end, const struct bytes *values, size_t n_max,
+              uint32_t *element_max);
 /* Remove n elements of one run, starting at the position `spot`. */
 int runs_remove(struct store *s, struct store_db *map, struct runs_spot *spot,
                 unsigned n);

@@ -556,8 +556,9 @@ struct store_item *tree_next(struct tree_iter *it)
         unsigned *at = &it->path[it->depth - 1].at;
 
         if (*at < n->n) {
-            if (*at + TREE_PREFETCH < n->n) {
-                __builtin_prefetch(n->keys[*at + TREE_PREFETCH]);
+            for (unsigned i = *at == 0 ? 1 : *at + TREE_PREFETCH;
+                 i <= *at + TREE_PREFETCH && i < n->n; i++) {
+                __builtin_prefetch(n->keys[i]);
             }
             return n->keys[(*at)++];
         }

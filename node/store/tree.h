@@ -153,6 +153,8 @@ void tree_recount(struct tree *t, const struct tree_iter *it, int n);
 uint64_t tree_iter_rank(const struct tree_iter *it);
 /* The number of items with a smaller key. */
 uint64_t tree_rank(const struct tree *t, struct bytes key);
+/* The number of items from the key `from` up to, but excluding, `to`. */
+uint64_t tree_count(const struct tree *t, struct bytes from, struct bytes to);
 /* Start at the item that has `rank` items before it, at most n_items. If the
  * rank is within a run, start at that, and return the rank within it. */
 unsigned tree_seek_rank(struct tree_iter *it, const struct tree *t,

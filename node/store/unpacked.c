@@ -34,30 +34,12 @@ static bool key_of_name(const struct collection *c, struct bytes name,
 
 /* ---- changes ---- */
 
-/* The totals of a map of elements before a change. `account` updates the head
- * of the collection by how much these totals have changed, so no element is
- * hashed twice. */
-struct totals {
-    uint64_t count, bytes;
-    struct checksum128 sum;
-};
-
-static struct totals totals_of(const struct store_db *map)
+static void note_size(struct collection *c, struct bytes key,
+                      struct bytes value)
 {
-    return (struct totals){map->tree.n_items, map->data_bytes, map->hash};
-}
-
-static void account(struct collection *c, const struct totals *before, int rc)
-{
-    struct totals after = totals_of(map_of(c));
-
-    c->head.count += after.count - before->count;
-    c->head.bytes += after.bytes - before->bytes;
-    hash_add(&c->head.sum, after.sum);
-    hash_subtract(&c->head.sum, before->sum);
-    c->count = c->head.count - c->n_hidden;
-    c->changed |= rc == 0;
-    (void)succeeded(c, rc == ERR_NOTFOUND ? 0 : rc);
+    if (key.size + value.size > c->head.element_max) {
+        c->head.element_max = (uint32_t)(key.size + value.size);
+    }
 }
 
 static void set_item(struct collection *c, struct bytes key, struct bytes value,
@@ -65,9 +47,7 @@ static void set_item(struct collection *c, struct bytes key, struct bytes value,
 {
     struct totals before = totals_of(map_of(c));
 
-    if (key.size + value.size > c->head.element_max) {
-        c->head.element_max = (uint32_t)(key.size + value.size);
-    }
+    note_size(c, key, value);
     account(c, &before,
             elements_set(c->store, map_of(c), key, value, type, expire_ms));
 }
@@ -85,8 +65,20 @@ void unpacked_copy_item(struct collection *c, struct bytes place,
     struct bytes key;
 
     store_pace(c->store, STORE_WORK_SEARCH + place.size / STORE_WORK_BYTES);
-    if (succeeded(c, elements_key(c->store, &c->store->element_key, c->head.id,
-                                  place, none, &key))) {
+    if (!succeeded(c, elements_key(c->store, &c->store->element_key, c->head.id,
+                                   place, none, &key))) {
+        return;
+    }
+    if (has_hashes(c) || !runs_may_span(key)) {
+        struct totals before = totals_of(map_of(c));
+
+        note_size(c, key, store_item_value(from));
+        account(c, &before,
+                elements_add(c->store, map_of(c),
+                             store_item_copy(key, from, store_item_type(from),
+                                             store_item_expire_ms(from),
+                                             c->store->epoch, 0)));
+    } else {
         c->store->source = from;
         set_item(c, key, store_item_value(from), store_item_type(from),
                  store_item_expire_ms(from));
@@ -137,7 +129,7 @@ bool unpacked_get(const struct collection *c, struct bytes name,
         return false;
     }
     if (has_hashes(c) || !runs_may_span(key)) {
-        slot = tree_find(&map_of(c)->tree, key, 0);
+        slot = lookup_element(c->store, map_of(c), key, 0);
     } else if (runs_find(&map_of(c)->tree, key, &spot)) {
         slot = &spot.item;
     }
@@ -155,7 +147,9 @@ void unpacked_put(struct collection *c, const struct element *e, uint8_t type)
 {
     struct bytes key;
 
-    if (key_of_name(c, e->name, &key)) {
+    if (key_of_name(c, e->name, &key) &&
+        (c->type != STORE_SET ||
+         lookup_element(c->store, map_of(c), key, 0) == NULL)) {
         set_item(c, key, e->value, type, 0);
     }
 }
@@ -436,15 +430,14 @@ static uint64_t remove_items(struct collection *c, struct runs_spot *spot,
 
         store_pace(c->store, STORE_WORK_SEARCH +
                                  store_item_bytes(items[i]) / STORE_WORK_BYTES);
-        if (c->type == STORE_ZSET) {
+        if (c->type == STORE_ZSET &&
+            store_item_type(items[i]) != STORE_SCORED) {
             element_by_number(items[i], &e);
             unpacked_remove(c, e.name);
         } else {
             struct totals before = totals_of(map_of(c));
 
-            account(c, &before,
-                    elements_delete_item(c->store, map_of(c),
-                                         store_item_key(items[i])));
+            account(c, &before, elements_take(c->store, map_of(c), items[i]));
         }
     }
     return n_items;
@@ -511,6 +504,19 @@ uint64_t unpacked_rank(const struct collection *c, struct bytes number,
 
     return unpacked_rank_in(c, number.size > 0 ? &map->order : &map->tree,
                             number, name);
+}
+
+uint64_t unpacked_count_owned(const struct collection *c, uint64_t owner)
+{
+    uint8_t keys[2][ELEMENTS_ID_SIZE + ELEMENTS_NUMBER_SIZE];
+
+    for (unsigned i = 0; i < 2; i++) {
+        place_put_number(keys[i], c->head.id);
+        place_put_number(keys[i] + ELEMENTS_ID_SIZE, owner + i);
+    }
+    return tree_count(&map_of(c)->order,
+                      (struct bytes){keys[0], sizeof keys[0]},
+                      (struct bytes){keys[1], sizeof keys[1]});
 }
 
 uint64_t unpacked_count_ordered(const struct collection *c)

@@ -46,16 +46,16 @@ void unpacked_seek(struct collection_iter *it, uint64_t rank);
 void unpacked_next(struct collection_iter *it, struct element *e);
 void unpacked_remove_range(struct collection *c, uint64_t rank, uint64_t n);
 void unpacked_insert(struct collection *c, uint64_t rank, struct bytes value);
-/* Append one new run with up to n elements of `from`, and return their number.
- * Returns 0 if the run would have only a few elements; use unpacked_insert
- * then. */
-uint64_t unpacked_append(struct collection *c, const struct collection *from,
-                         uint64_t rank, uint64_t n);
+/* Push as many of n values as fit into the run at that end of a list that is
+ * not empty, and return their number. If it is 0, use unpacked_insert. */
+size_t unpacked_push(struct collection *c, bool at_end,
+                     const struct bytes *values, size_t n);
 void unpacked_replace(struct collection *c, uint64_t rank, struct bytes value);
 /* Count the elements before a name. If `number` is not empty, count those
  * before (number, name) in the index by number. */
 uint64_t unpacked_rank(const struct collection *c, struct bytes number,
                        struct bytes name);
+uint64_t unpacked_count_owned(const struct collection *c, uint64_t owner);
 /* Count the elements in the index by number. */
 uint64_t unpacked_count_ordered(const struct collection *c);
 

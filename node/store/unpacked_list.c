@@ -113,33 +113,23 @@ void unpacked_insert(struct collection *c, uint64_t rank, struct bytes value)
     }
 }
 
-/* The new run cannot overlap another run, because the caller has only appended
- * to this list. */
-uint64_t unpacked_append(struct collection *c, const struct collection *from,
-                         uint64_t rank, uint64_t n)
+size_t unpacked_push(struct collection *c, bool at_end,
+                     const struct bytes *values, size_t n)
 {
-    enum { RUN_MIN = 8 };
-    struct bytes values[RUN_COUNT_MAX];
-    struct collection_iter it;
-    struct place place;
-    struct element e;
-    uint64_t first = 0;
-    unsigned n_values = 0;
-    size_t n_bytes = 0;
+    struct store_db *map = map_of(c);
+    struct totals before = totals_of(map);
+    struct runs_spot spot;
 
-    collection_seek(&it, from, rank, false);
-    while (n_values < n && collection_next(&it, &e) &&
-           e.value.size <= RUN_VALUE_MAX &&
-           run_list_fits(n_values + 1, n_bytes += e.value.size)) {
-        values[n_values++] = e.value;
-    }
-    if (n_values < RUN_MIN || !find_place(c, c->count, &place, &first)) {
+    unpacked_seek_spot(c, &map->tree, at_end ? c->count - 1 : 0, &spot);
+    if (!item_is_run(spot.item)) {
         return 0;
     }
-    unpacked_add_run(c, run_of_list(c->head.id, place_get_number(place.data),
-                                    values, n_values, c->store->epoch,
-                                    &c->head.element_max));
-    return n_values;
+    account(c, &before,
+            runs_push(c->store, map, &spot, at_end, values, n,
+                      &c->head.element_max));
+    n = map->tree.n_items - before.count;
+    store_pace(c->store, STORE_WORK_SEARCH + 2 * n);
+    return n;
 }
 
 void unpacked_replace(struct collection *c, uint64_t rank, struct bytes value)

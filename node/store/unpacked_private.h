@@ -7,6 +7,7 @@
 #include "node/store/place.h"
 #include "node/store/runs.h"
 #include "node/store/unpacked.h"
+#include "util/err.h"
 
 /* The most items that are collected from a tree at a time, before the tree is
  * changed. */
@@ -30,6 +31,33 @@ static inline bool succeeded(const struct collection *c, int rc)
         c->store->has_failed = true;
     }
     return rc == 0;
+}
+
+/* The totals of a map of elements before a change. `account` updates the head
+ * of the collection by how much these totals have changed, so no element is
+ * hashed twice. */
+struct totals {
+    uint64_t count, bytes;
+    struct checksum128 sum;
+};
+
+static inline struct totals totals_of(const struct store_db *map)
+{
+    return (struct totals){map->tree.n_items, map->data_bytes, map->hash};
+}
+
+static inline void account(struct collection *c, const struct totals *before,
+                           int rc)
+{
+    struct totals after = totals_of(map_of(c));
+
+    c->head.count += after.count - before->count;
+    c->head.bytes += after.bytes - before->bytes;
+    hash_add(&c->head.sum, after.sum);
+    hash_subtract(&c->head.sum, before->sum);
+    c->count = c->head.count - c->n_hidden;
+    c->changed |= rc == 0;
+    (void)succeeded(c, rc == ERR_NOTFOUND ? 0 : rc);
 }
 
 /* The rank in a tree at which the elements of the collection with this id
@@ -56,8 +84,8 @@ const struct store_item *unpacked_find_field(const struct collection *c,
                                              struct bytes name);
 void unpacked_put_field(struct collection *c, const struct element *e,
                         uint64_t expire_ms);
-/* Set the element at a place to the value of the item `from`. A large value is
- * shared instead of copied. */
+/* Add an element at a new place, with the value of the item `from`. A large
+ * value is shared instead of copied. */
 void unpacked_copy_item(struct collection *c, struct bytes place,
                         const struct store_item *from);
 /* Add a new run to a collection, which takes ownership of it. If run is NULL,

@@ -214,6 +214,51 @@ static void test_sets_pop_removes_the_members_of_its_reply(void **state)
     store_check(f->env.store);
 }
 
+static void test_sets_combinations_with_a_packed_set_succeed(void **state)
+{
+    struct fixture *f = *state;
+
+    fill(f, "a", STORE_SET, 0, 40, 40);
+    fill(f, "b", STORE_SET, 37, PACKED_COUNT_MAX, PACKED_COUNT_MAX);
+    check(f, "SINTER b a s",
+          "*3\r\n$5\r\n00037\r\n$5\r\n00038\r\n$5\r\n00039\r\n");
+    check(f, "SINTERCARD 3 a b t", ":0\r\n");
+    check(f, "SDIFFSTORE to a b", ":37\r\n");
+    check(f, "SDIFFSTORE to s b", ":872\r\n");
+}
+
+static void test_lists_restore_keeps_values_of_all_sizes(void **state)
+{
+    static uint8_t data[9000];
+    struct bytes argv[] = {bytes_of("RPUSH"), bytes_of("l"), bytes_of("0"),
+                           bytes_of("")};
+    struct fixture *f = *state;
+    struct buffer dump = {0};
+    const uint8_t *payload;
+
+    for (unsigned i = 0; i < 1000; i++) {
+        data[0] = (uint8_t)i;
+        argv[2] = (struct bytes){data, i % 333 == 0 ? sizeof data : i % 300};
+        run_args(f, 3, argv);
+    }
+    run(f, "DUMP l");
+    buffer_append(&dump, buffer_data(&f->reply), buffer_size(&f->reply));
+    payload = (const uint8_t *)memchr(buffer_data(&dump), '\n', 16) + 1;
+    argv[0] = bytes_of("RESTORE");
+    argv[1] = bytes_of("copy");
+    argv[2] = bytes_of("0");
+    argv[3] =
+        (struct bytes){payload, buffer_size(&dump) -
+                                    (size_t)(payload - buffer_data(&dump)) - 2};
+    run_args(f, 4, argv);
+    assert_reply_prefix(f, OK);
+    run(f, "DUMP copy");
+    assert_true(
+        reply_is(f, (const char *)buffer_data(&dump), buffer_size(&dump)));
+    store_check(f->env.store);
+    buffer_close(&dump);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -225,6 +270,8 @@ int main(void)
         TEST(test_lists_trim_to_few_elements_does_not_visit_all),
         LARGE(test_sets_combinations_in_tree_form_succeed),
         LARGE(test_sets_pop_removes_the_members_of_its_reply),
+        LARGE(test_sets_combinations_with_a_packed_set_succeed),
+        LARGE(test_lists_restore_keeps_values_of_all_sizes),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

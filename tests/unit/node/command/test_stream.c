@@ -353,9 +353,37 @@ static void test_stream_limited_trim_keeps_all_pending_entries(void **state)
     check(f, "XLEN s", ":993\r\n");
 }
 
+static void test_stream_long_reads_deliver_each_entry_once(void **state)
+{
+    struct fixture *f = *state;
+    struct stream_pending p;
+    struct stream_group g;
+    struct stream_iter it;
+    struct stream s;
+    uint64_t n = 0;
+
+    for (unsigned i = 0; i < 100; i++) {
+        run(f, "XADD s 1-* f v");
+    }
+    check(f, "XGROUP CREATE s g 0", OK);
+    run(f, "XREADGROUP GROUP g c COUNT 99 STREAMS s >");
+    check(f, "XDEL s 1-5", ":1\r\n");
+    run(f, "XREADGROUP GROUP g c COUNT 70 STREAMS s 0");
+    open_stream(f, &s);
+    assert_true(stream_get_group(&s, bytes_of("g"), &g));
+    assert_int_equal(g.last_id.seq, 98);
+    stream_seek(&it, &s, stream_all_pendings(&s, &g, 0), false);
+    for (; stream_next_pending(&it, &p); n++) {
+        assert_int_equal(p.id.seq, n);
+        assert_int_equal(p.n_deliveries, n < 70 && n != 5 ? 2 : 1);
+    }
+    assert_int_equal(n, 99);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        TEST(test_stream_long_reads_deliver_each_entry_once),
         TEST(test_stream_activity_is_shown_except_in_old_entries),
         TEST(test_stream_stored_form_never_changes),
         TEST(test_stream_ids_and_idle_times_follow_the_clock),

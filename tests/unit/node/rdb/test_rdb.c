@@ -22,6 +22,19 @@ static void test_rdb_checksum_is_that_of_redis(void **state)
                 UINT64_C(0xe9c6d914c4b8d9ca));
 }
 
+static void test_rdb_checksum_is_the_same_byte_by_byte(void **state)
+{
+    uint8_t data[100];
+    uint64_t crc = 0;
+
+    (void)state;
+    for (size_t i = 0; i < sizeof data; i++) {
+        data[i] = (uint8_t)(i * 151 + 7);
+        crc = rdb_checksum(crc, data + i, 1);
+        assert_true(rdb_checksum(0, data, i + 1) == crc);
+    }
+}
+
 static void expect_length(const void *data, size_t size, uint64_t want)
 {
     struct byte_reader r = byte_reader(data, size);
@@ -98,6 +111,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_rdb_checksum_is_that_of_redis),
+        cmocka_unit_test(test_rdb_checksum_is_the_same_byte_by_byte),
         cmocka_unit_test(test_rdb_lengths_have_four_forms),
         cmocka_unit_test(test_rdb_lzf_decodes_to_the_exact_size),
         cmocka_unit_test(test_rdb_dump_survives_a_round_trip),

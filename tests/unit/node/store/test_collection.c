@@ -196,6 +196,14 @@ static void assert_owned(const struct collection *c, const struct model_key *m)
                          n++);
     }
     assert_int_equal(n, n_owned);
+    for (uint64_t owner = 0; owner <= 50; owner++) {
+        n = 0;
+        for (unsigned i = 0; i < m->n; i++) {
+            n += is_owned(m->entries[i].name) &&
+                 m->entries[i].value % 50 == owner;
+        }
+        assert_int_equal(collection_count_owned(c, owner), n);
+    }
 }
 
 static void assert_key(struct store *s, unsigned db, unsigned key,

@@ -208,11 +208,16 @@ static void assert_model(struct store *s, const struct model *m)
     }
 }
 
+/* Long values are not mixed with many short ones, so they fill leaves. */
+static unsigned draw_value(void)
+{
+    return draw(1U << 20) &
+           (even_bytes > SHORT_BYTES && draw(50) > 0 ? ~1U : ~0U);
+}
+
 static void insert(struct collection *c, struct model *m, unsigned rank)
 {
-    /* Long values are not mixed with many short ones, so they fill leaves. */
-    unsigned value =
-        draw(1U << 20) & (even_bytes > SHORT_BYTES && draw(50) > 0 ? ~1U : ~0U);
+    unsigned value = draw_value();
 
     rank = m->type == STORE_LIST ? rank : m->n;
     memmove(m->at + rank + 1, m->at + rank, (m->n++ - rank) * sizeof *m->at);
@@ -224,6 +229,28 @@ static void insert(struct collection *c, struct model *m, unsigned rank)
     } else {
         (void)collection_put(c, name_of(m->last_name), value_of(value));
     }
+}
+
+/* Push n values to one end of a list with one call. */
+static void push(struct collection *c, struct model *m, bool at_end, unsigned n)
+{
+    static uint8_t space[N_MAX][RUN_VALUE_MAX + 1];
+    static struct bytes values[N_MAX];
+
+    n = n < N_MAX - m->n ? n : N_MAX - m->n;
+    if (!at_end) {
+        memmove(m->at + n, m->at, m->n * sizeof *m->at);
+    }
+    for (unsigned i = 0; i < n; i++) {
+        unsigned number = draw_value();
+        struct bytes value = value_of(number);
+
+        m->at[at_end ? m->n + i : n - 1 - i].value = number;
+        values[i] = (struct bytes){memcpy(space[i], value.data, value.size),
+                                   value.size};
+    }
+    m->n += n;
+    collection_push(c, at_end, values, n);
 }
 
 /* Replace "q" by a copy; of a list, by a copy of its last elements. */
@@ -250,7 +277,9 @@ static int change(struct store *s, struct model *m)
     struct collection c;
 
     open_key(&c, s, "q", m->type);
-    if (what < 50) {
+    if (what < 20 && m->type == STORE_LIST) {
+        push(&c, m, what % 2 == 0, n);
+    } else if (what < 50) {
         bool at_end = rank == m->n;
 
         n = rank > 0 && !at_end ? 1 + n % 3 : n;
