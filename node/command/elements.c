@@ -3,6 +3,7 @@
 
 #include "node/command/score.h"
 #include "node/resp/number.h"
+#include "node/store/large.h"
 
 /* The bytes that command_may_add counts for each element, in addition to its
  * name and value. */
@@ -250,6 +251,11 @@ bool command_reply_fits(struct command_env *env, uint64_t work,
         buffer_truncate(reply, start);
         reply_too_much_work(reply);
         return false;
+    }
+    /* A short read builds its reply without a pause, and any reply moves to
+     * new memory as it grows. One notice is enough for many small elements. */
+    if (env->n_work % STORE_WORK_PACE < work) {
+        store_expect(env->store, buffer_size(reply));
     }
     /* If the reply buffer could not grow, the true size of the reply is
      * unknown, and this node might decide about the limit differently from the

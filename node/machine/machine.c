@@ -140,6 +140,7 @@ int machine_unload(struct machine *m, struct store **out)
         store_get_stats(m->store, &m->committed);
     }
     machine_set_state(m, MACHINE_LOADING);
+    store_on_pace(m->store, NULL, NULL);
     *out = m->store;
     m->store = users;
     return 0;
@@ -152,5 +153,6 @@ void machine_loaded(struct machine *m, struct store *store, uint64_t clock_ms)
     store_free(m->store);
     m->store = store;
     store_on_touch(store, m->touch, m->touch_ctx);
+    store_on_pace(store, work_pace, m);
     m->clock_ms = clock_ms;
 }

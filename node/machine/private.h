@@ -5,6 +5,7 @@
 #define NODE_MACHINE_PRIVATE_H
 
 #include "node/machine/fiber.h"
+#include "node/machine/large.h"
 #include "node/machine/machine.h"
 #include "node/store/defrag.h"
 
@@ -47,6 +48,7 @@ struct machine {
     /* Called for each key that changes, for WATCH. */
     store_touch_cb touch;
     void *touch_ctx;
+    machine_large_step_cb *large_step; /* may be NULL */
     struct machine_work work;
     struct machine_window window;
     struct machine_entry entry;
@@ -61,6 +63,8 @@ struct machine {
 void machine_set_state(struct machine *m, enum machine_state to);
 
 /* ---- work.c ---- */
+/* The store_pace_cb of the store while the machine, which is ctx, owns it. */
+void work_pace(void *ctx);
 /* Enter `state`, call `run`, return to MACHINE_COMMITTED, and call `end`.
  * work_begin calls `run` on the second stack, where it can pause. work_at_once
  * calls `run` directly, so it cannot pause. */

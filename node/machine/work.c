@@ -4,6 +4,7 @@
 #include <assert.h>
 
 #include "node/machine/private.h"
+#include "node/store/large.h"
 #include "util/err.h"
 
 static uint64_t now_us(const struct machine *m)
@@ -38,10 +39,21 @@ uint64_t machine_pause(struct machine *m)
     return pause_after(m, 0);
 }
 
-/* store_pace_cb */
-static void pace(void *ctx)
+void machine_on_large_step(struct machine *m, machine_large_step_cb *cb)
 {
-    (void)machine_pace(ctx);
+    m->large_step = cb;
+}
+
+void work_pace(void *ctx)
+{
+    struct machine *m = ctx;
+    uint64_t n_bytes = store_expected_bytes(m->store);
+
+    if (n_bytes > 0 && m->large_step != NULL) {
+        m->large_step(m->host.ctx, n_bytes);
+    } else if (n_bytes == 0 && m->work.is_running && m->work.run != NULL) {
+        (void)machine_pace(m); /* only the second stack can pause */
+    }
 }
 
 static void end_work(struct machine *m)
@@ -63,10 +75,9 @@ static void step(struct machine *m, bool is_first)
     assert(!w->is_running && w->run != NULL);
     w->step_us = now_us(m);
     w->is_running = true;
-    store_on_pace(m->store, pace, m);
+    store_on_pace(m->store, work_pace, m); /* count from 0 */
     has_paused =
         is_first ? fiber_start(w->fiber, w->run, m) : fiber_resume(w->fiber);
-    store_on_pace(m->store, NULL, NULL);
     w->is_running = false;
     if (has_paused) {
         m->host.paused(m->host.ctx);

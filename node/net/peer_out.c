@@ -3,7 +3,10 @@
  * If it breaks, all queued frames are dropped, the first perhaps in part. At
  * the end of a loop iteration, one vectored write sends the queue; a long one
  * takes several iterations. uv_write takes what the kernel does not accept, and
- * nothing else is written until it has completed. */
+ * nothing else is written until it has completed.
+ *
+ * A pulse is written at once, because it may announce that this iteration will
+ * block. */
 #include "node/net/peer.h"
 
 #include <assert.h>
@@ -109,6 +112,8 @@ static struct peer_frame *reserve_front(struct peer_out *o, uint32_t size)
     return f;
 }
 
+static void write_early(struct peer_out *o);
+
 bool peer_out_send(struct peer_out *o, const struct wire_frame *frame)
 {
     struct transport *t = o->peer->transport;
@@ -147,6 +152,9 @@ bool peer_out_send(struct peer_out *o, const struct wire_frame *frame)
     if (!o->dirty) {
         o->dirty = true;
         list_prepend(&t->dirty, &o->dirty_link);
+    }
+    if (frame->head_size > 0 && frame->head[0] == WIRE_PULSE) {
+        write_early(o);
     }
     return true;
 }
@@ -263,6 +271,22 @@ static size_t collect(struct peer_out *o, uv_buf_t *bufs, unsigned *n_bufs)
         n_frames++;
     }
     return PEER_WRITE_BYTES - space;
+}
+
+/* Write what the kernel takes now. The sender expects no callback, so the next
+ * flush finds an error again, and reports it. */
+static void write_early(struct peer_out *o)
+{
+    uv_buf_t bufs[2 * PEER_WRITE_FRAMES];
+    unsigned n_bufs;
+
+    if (o->n_writing == 0) {
+        int n;
+
+        (void)collect(o, bufs, &n_bufs);
+        n = stream_try_write(&o->dial->stream, bufs, n_bufs);
+        consume(o, n > 0 ? (size_t)n : 0);
+    }
 }
 
 static void written(uv_write_t *req, int status)

@@ -20,6 +20,7 @@
 #include <string.h>
 
 #include "node/store/elements.h"
+#include "node/store/large.h"
 #include "util/array.h"
 #include "util/err.h"
 #include "util/number.h"
@@ -141,8 +142,7 @@ int trial_write(struct store *s, struct store_item *item, size_t offset,
                       value_refs(item_get_large(item)) == PATCHED_REFS &&
                       add_patch(k, offset, part.size);
 
-    return store_item_write(item, offset, part, s->change.revision,
-                            is_patched ? PATCHED_REFS : 1);
+    return large_write(s, item, offset, part, is_patched ? PATCHED_REFS : 1);
 }
 
 int trial_clear(struct store *s, struct store_db *db)

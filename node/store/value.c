@@ -113,6 +113,13 @@ bool value_overwrite(struct value *v, size_t size, struct bytes data)
     return true;
 }
 
+bool value_stays(const struct value *v, size_t size, size_t new_size,
+                 uint32_t refs_max)
+{
+    return value_refs(v) <= refs_max &&
+           value_space(size) == value_space(new_size);
+}
+
 /* Make *v writable, with space for new_size bytes. */
 static int value_prepare(struct value **v, size_t size, size_t new_size,
                          uint32_t refs_max)
@@ -120,8 +127,7 @@ static int value_prepare(struct value **v, size_t size, size_t new_size,
     struct value *old = *v;
     struct value *new;
 
-    if (value_refs(old) <= refs_max &&
-        value_space(size) == value_space(new_size)) {
+    if (value_stays(old, size, new_size, refs_max)) {
         return 0;
     }
     new = value_alloc(new_size);

@@ -49,6 +49,9 @@ uint32_t value_refs(const struct value *v);
 /* Replace all bytes in place. False, and unchanged, if the value is shared or
  * its allocation has another size. data may belong to it. */
 bool value_overwrite(struct value *v, size_t size, struct bytes data);
+/* Whether value_write changes the value in place. */
+bool value_stays(const struct value *v, size_t size, size_t new_size,
+                 uint32_t refs_max);
 /* Write part at an offset; zero bytes fill the gap before it. *v is replaced if
  * it needs more space, or if it has more than refs_max references.
  * Errors: ERR_NOMEM, unchanged. */

@@ -216,6 +216,31 @@ static void test_transport_moved_peer_is_found(void **state)
     close_sides(&loop, &a, &b);
 }
 
+/* The sender may block for long after a pulse. */
+static void test_transport_pulse_is_written_before_the_flush(void **state)
+{
+    struct wire_frame other = {.head = {WIRE_HEALTH}, .head_size = 1};
+    struct wire_frame pulse = {.head = {WIRE_PULSE}, .head_size = 1};
+    struct side a, b;
+    uv_loop_t loop;
+
+    (void)state;
+    assert_int_equal(uv_loop_init(&loop), 0);
+    open_side(&loop, &a, 1, 5);
+    open_side(&loop, &b, 2, 5);
+    assert_int_equal(transport_set_peer(a.t, 2, b.address), 0);
+    assert_int_equal(transport_set_peer(b.t, 1, a.address), 0);
+    while (!a.connected || !b.connected) {
+        uv_run(&loop, UV_RUN_ONCE);
+    }
+    assert_true(transport_send(a.t, 2, &other));
+    assert_true(transport_queued_bytes(a.t, 2, other.lane) > 0);
+    assert_true(transport_send(a.t, 2, &pulse));
+    assert_int_equal(transport_queued_bytes(a.t, 2, pulse.lane), 0);
+    transport_flush(a.t);
+    close_sides(&loop, &a, &b);
+}
+
 static void test_transport_node_with_newer_configuration_is_added(void **state)
 {
     struct side a, b;
@@ -434,6 +459,7 @@ int main(void)
         cmocka_unit_test(test_transport_attempt_after_slow_start_has_full_time),
         cmocka_unit_test(test_transport_hello_repeats_a_lost_syn),
         cmocka_unit_test(test_transport_moved_peer_is_found),
+        cmocka_unit_test(test_transport_pulse_is_written_before_the_flush),
         cmocka_unit_test(test_transport_node_with_newer_configuration_is_added),
         cmocka_unit_test(test_transport_node_without_data_waits),
         cmocka_unit_test(test_transport_seat_reports_the_empty_node),

@@ -7,6 +7,7 @@
 #include <cmocka.h>
 
 #include "tests/lib/harness.h"
+#include "tests/unit/node/leader/propose_line.h"
 
 enum { MIN_MS = 75, MAX_MS = 300, INTERVAL_MS = 18 };
 #define GRACE_MS UINT64_C(1024) /* for 64 MiB */
@@ -79,6 +80,87 @@ static void test_pulse_announces_an_expected_stall_at_once(void **state)
         harness_ack(&s, 2, replica_term(s.r), raftlog_last_index(s.r->log));
     }
     assert_int_equal(asked_ms(), MIN_MS);
+}
+
+static void commit(void)
+{
+    harness_settle(&s);
+    harness_ack(&s, 2, replica_term(s.r), raftlog_last_index(s.r->log));
+    harness_settle(&s);
+}
+
+/* Run a write or read after all earlier grace periods have ended. Returns the
+ * grace period that it asks for. */
+static uint64_t grace_for(const char *text)
+{
+    const struct command *c;
+    struct line l;
+
+    while (replica_expects_stall(s.r) || replica_grace_ms(s.r) > 0) {
+        harness_advance(&s, 100);
+        commit();
+        harness_clear_sent(&s);
+    }
+    harness_advance(&s, INTERVAL_MS);
+    line_parse(&l, text);
+    c = command_find(l.argv[0]);
+    if ((c->flags & COMMAND_WRITE) != 0) {
+        assert_int_equal(propose_line(s.leader, text, 0), 0);
+        commit();
+        assert_int_equal(replica_applied(s.r), raftlog_last_index(s.r->log));
+    } else {
+        struct command_env env =
+            command_env_for(machine_store(s.r->machine), LEVEL_MAX, 0);
+        struct buffer reply = {0};
+
+        command_run(c, &env, l.argc, l.argv, &reply);
+        buffer_close(&reply);
+    }
+    line_clear(&l);
+    return asked_ms() >> 32;
+}
+
+static void test_pulse_grace_follows_what_a_request_makes(void **state)
+{
+    enum { LARGE_MS = 64 }; /* for 4 MiB */
+    static const struct {
+        const char *line;
+        bool is_large;
+    } cases[] = {
+        {"SETBIT near 9999 1", false},
+        {"SETBIT a 40000000 1", true},
+        {"SETBIT a 39999999 1", false}, /* in place */
+        {"EVAL redis.call([[setbit]],[[a]],1,1) 0", false},
+        {"GETRANGE a 0 99", false},
+        {"EXPIRE a 9999", false},
+        {"SETRANGE b 5000000 x", true},
+        {"SETRANGE b 6000000 x", true}, /* it moves */
+        {"BITFIELD c SET u8 40000000 1", true},
+        {"EVAL redis.call([[setbit]],[[d]],40000000,1) 0", true},
+        {"BITOP NOT e a", true},
+        {"COPY a f", true},
+        {"APPEND f x", true}, /* it is shared with the original */
+        {"APPEND f x", false},
+        {"GET a", true},
+        {"GETRANGE a 0 -1", true},
+        {"MGET near a", true},
+        {"DUMP a", true},
+        {"BITCOUNT a", true},
+        {"EVAL redis.call([[rpush]],[[q]],redis.call([[get]],[[a]])) 0", true},
+        {"LMOVE q r LEFT LEFT", true},
+        {"SADD set aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa", false},
+        {"SRANDMEMBER set -100000", true}};
+
+    (void)state;
+    harness_open(&s, 1, 3);
+    lead(100);
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        uint64_t ms = grace_for(cases[i].line);
+
+        if (cases[i].is_large ? ms < LARGE_MS : ms > 0) {
+            fail_msg("%s asks for %u ms", cases[i].line, (unsigned)ms);
+        }
+    }
 }
 
 static void test_pulse_of_a_large_entry_postpones_stepping_down(void **state)
@@ -240,6 +322,7 @@ int main(void)
         TEST(keeps_a_long_election_timeout),
         TEST(announces_an_expected_stall_at_once),
         TEST(of_a_replaced_leader_does_not_wait_for_disk),
+        TEST(grace_follows_what_a_request_makes),
         TEST(of_a_large_entry_postpones_stepping_down),
         TEST(answer_early_in_the_grace_period_counts),
         TEST(silence_begins_after_the_grace_period),

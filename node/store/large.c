@@ -1,0 +1,48 @@
+/* The notice before a large step; see large.h. */
+#include "node/store/large.h"
+
+#include "node/store/head.h"
+#include "node/store/internal.h"
+#include "util/number.h"
+
+/* Work on more bytes than a value and its copy pauses in between. */
+enum { STEP_BYTES_MAX = 2 * STORE_VALUE_MAX };
+
+/* store_pace calls back with a `work` of 0, so any other is a notice. */
+void store_announce(struct store *s, uint64_t n_bytes)
+{
+    uint64_t work = s->work;
+
+    if (s->pace != NULL) {
+        s->work = number_min(n_bytes, STEP_BYTES_MAX);
+        s->pace(s->pace_ctx);
+        s->work = work;
+    }
+}
+
+uint64_t store_expected_bytes(const struct store *s)
+{
+    return s->work;
+}
+
+void store_expect_elements(struct store *s, const struct store_item *item)
+{
+    struct head head;
+
+    if (s->has_large_elements &&
+        head_decode(store_item_type(item), store_item_value(item), &head)) {
+        store_expect(s, head.element_max);
+    }
+}
+
+int large_write(struct store *s, struct store_item *item, size_t offset,
+                struct bytes part, uint32_t refs_max)
+{
+    size_t size = store_item_value(item).size;
+
+    if (!value_stays(item_get_large(item), size,
+                     number_max(size, offset + part.size), refs_max)) {
+        store_expect(s, size);
+    }
+    return store_item_write(item, offset, part, s->change.revision, refs_max);
+}
