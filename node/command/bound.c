@@ -8,6 +8,7 @@
 #include "node/command/elements.h"
 #include "node/command/part.h"
 #include "node/command/stream.h"
+#include "node/rdb/rdb_value.h"
 #include "util/number.h"
 
 enum {
@@ -30,6 +31,11 @@ enum {
     /* A collection that RESTORE creates is at most this many times as large as
      * the payload. */
     DUMP_RATIO_MAX = 4096,
+    /* Measuring a payload cannot pause, so it ends after the time that copying
+     * this many times its size takes. */
+    DUMP_READ_RATIO = 128,
+    /* Added to the size of a key for the fixed parts of its replies. */
+    KEY_SPARE_BYTES = 64 * 1024,
     /* Converts visited bytes into units of work. Visiting an element costs one
      * unit, and every element counts as more than 8 bytes. Searching for an
      * element costs 16 units. */
@@ -44,6 +50,7 @@ struct bound {
     /* The size of the largest key and of the largest value. */
     uint64_t key_bytes, value_bytes;
     uint64_t all_bytes;
+    uint64_t named_bytes; /* the sources of a single command together */
     uint64_t reply, work, arguments;
     /* The memory for arguments and moved data, and for all other new data. */
     uint64_t stored, created;
@@ -131,6 +138,9 @@ static uint64_t visited_bytes(const struct command *c,
     if (c->code == COMMAND_CODE_COPY) {
         return keys / 2;
     }
+    if ((c->flags & COMMAND_DUMPED) != 0) {
+        return 0;
+    }
     if ((c->flags & COMMAND_READ) != 0
             ? (c->categories & CATEGORY_FAST) == 0
             : e->is_long && e->reply != COMMAND_REPLY_ELEMENTS) {
@@ -182,23 +192,91 @@ static uint64_t stored_bytes(const struct command *c,
     return bytes;
 }
 
+struct measuring {
+    struct byte_reader payload; /* first: the context of rdb_reader_of */
+    uint64_t read_bytes, read_max;
+    uint64_t created, work;
+};
+
+static bool may_measure(void *ctx, uint64_t n_bytes)
+{
+    struct measuring *m = ctx;
+
+    m->work += COMMAND_WORK_VISIT + n_bytes / BYTES_PER_WORK;
+    m->read_bytes += n_bytes;
+    return m->read_bytes <= m->read_max;
+}
+
+/* rdb_part_cb. An index may repeat the bytes of a part. */
+static bool measure_part(void *ctx, const struct rdb_part *part)
+{
+    struct measuring *m = ctx;
+    uint64_t size = part->name.size + part->value.size + part->group.size;
+
+    for (size_t i = 0; i < 2 * part->n_pairs; i++) {
+        size += part->pairs[i].size + LENGTH_BYTES;
+    }
+    m->created +=
+        2 * size +
+        (part->kind == RDB_PART_ELEMENT ? STORE_ELEMENT_BYTES : FRAME_BYTES);
+    return m->created <= COMMAND_PROCESSED_MAX;
+}
+
+/* The most bytes that RESTORE makes of a payload, which need not be valid.
+ * Counts the work of decoding it. */
+static uint64_t restored_bytes(struct bound *b, const struct command_effects *e,
+                               struct bytes payload)
+{
+    struct measuring m = {.read_max = DUMP_READ_RATIO * payload.size};
+    struct rdb_reader reader = rdb_reader_of(&m.payload);
+    struct rdb_value value = {.reader = &reader,
+                              .element_bytes_max = STORE_VALUE_MAX,
+                              .packed_bytes_max = STORE_VALUE_MAX,
+                              .on_part = measure_part,
+                              .ctx = &m};
+    struct rdb_dump string;
+    unsigned type;
+
+    if (payload.size <= RDB_DUMP_TAIL) {
+        return e->growth.bytes;
+    }
+    if (!e->is_long) {
+        return rdb_reread_dump(payload, &string) == 0
+                   ? number_min(string.size, BOUND_BYTES_MAX)
+                   : e->growth.bytes;
+    }
+    m.payload = byte_reader(payload.data + 1, payload.size - RDB_DUMP_TAIL - 1);
+    type = payload.data[payload.size - RDB_DUMP_TAIL] >= RDB_VALKEY_VERSION
+               ? rdb_valkey_type(payload.data[0])
+               : payload.data[0];
+    reader.may_work = may_measure;
+    if (rdb_value_read(&value, type) != 0 || value.excess != NULL) {
+        return bound_times(payload.size, DUMP_RATIO_MAX);
+    }
+    b->work += m.work;
+    return m.created;
+}
+
 /* The most bytes that a command can add to the data. Pending entries and
  * consumers of stream groups count as 0, because the leader checks them
  * separately. The commands that add them, such as XREADGROUP, have the flag
  * COMMAND_DRAINS. */
-static uint64_t created_bytes(const struct command *c,
+static uint64_t created_bytes(struct bound *b, const struct command *c,
                               const struct command_effects *e, uint64_t keys,
-                              uint64_t arguments)
+                              const struct bytes *argv)
 {
     if ((c->flags & COMMAND_DRAINS) != 0) {
         return 0;
     }
-    if ((c->flags & COMMAND_DUMPED) != 0 && e->is_long) {
-        return bound_times(arguments, DUMP_RATIO_MAX);
+    if ((c->flags & COMMAND_DUMPED) != 0) {
+        return restored_bytes(b, e, argv[3]);
     }
     if ((c->flags & COMMAND_BUILDS) != 0) {
         /* A member of a set takes twice the space in a sorted set. */
-        return c->code == COMMAND_CODE_ZUNIONSTORE ? 2 * keys : keys;
+        return number_min(c->code == COMMAND_CODE_ZUNIONSTORE ? 2 * keys : keys,
+                          (c->categories & CATEGORY_SET) == 0
+                              ? 2 * b->named_bytes
+                              : b->named_bytes);
     }
     if (e->growth.n_copies > 0 && e->keys.n > 0) {
         return keys / e->keys.n;
@@ -214,6 +292,7 @@ static void add_command(void *ctx, const struct command *c, uint32_t argc,
     struct bound *b = ctx;
     struct command_effects e = command_effects(c, argc, argv);
     bool is_string = is_for_strings(c);
+    bool is_dumped = (c->flags & COMMAND_DUMPED) != 0;
     bool is_stream = (c->categories & CATEGORY_STREAM) != 0;
     uint64_t keys = bound_times(
         e.keys.n, is_string ? b->value_bytes + FRAME_BYTES : b->key_bytes);
@@ -243,7 +322,7 @@ static void add_command(void *ctx, const struct command *c, uint32_t argc,
     }
     returned = returned_bytes(b, c, &e, keys);
     visited = visited_bytes(c, &e, keys, returned);
-    created = created_bytes(c, &e, keys, arguments);
+    created = created_bytes(b, c, &e, keys, argv);
     b->reply += reply_bytes(b, c, &e, returned) +
                 bound_times(argc, SMALL_REPLY_BYTES / 4) + SMALL_REPLY_BYTES;
     b->needs_to_run |= visited >= BOUND_BYTES_MAX;
@@ -265,12 +344,13 @@ static void add_command(void *ctx, const struct command *c, uint32_t argc,
     }
     b->arguments += arguments + (uint64_t)argc * LENGTH_BYTES;
     b->depends_on_data |= visited > 0 || c->code == COMMAND_CODE_APPEND;
-    b->extends_value |= e.growth.bytes > 0 || c->code == COMMAND_CODE_APPEND;
+    b->extends_value |=
+        (e.growth.bytes > 0 && !is_dumped) || c->code == COMMAND_CODE_APPEND;
     /* Raise the size bounds, because later commands of the same transaction see
      * the data that this command creates. */
     b->all_bytes += arguments + bound_times(e.growth.n_elements, FRAME_BYTES) +
                     (is_string ? e.growth.bytes : 0) +
-                    ((c->flags & COMMAND_DUMPED) != 0 ? created : 0);
+                    (is_dumped ? created : 0);
     b->all_bytes +=
         (c->flags & (COMMAND_COPIES | COMMAND_BUILDS)) != 0 && b->has_moves
             ? created
@@ -278,7 +358,7 @@ static void add_command(void *ctx, const struct command *c, uint32_t argc,
     b->key_bytes +=
         created + arguments +
         ((c->flags & COMMAND_MOVES) != 0 ? returned + STORE_ELEMENT_BYTES : 0);
-    arguments += is_string ? e.growth.bytes : 0;
+    arguments += is_string ? e.growth.bytes : is_dumped ? created : 0;
     b->value_bytes = c->code == COMMAND_CODE_APPEND ? b->value_bytes + arguments
                      : arguments > b->value_bytes   ? arguments
                                                     : b->value_bytes;
@@ -294,6 +374,58 @@ struct bound_state bound_state_of(struct store_largest largest,
                                     largest.key_bytes + 8 * size->memory +
                                     FRAME_BYTES * size->counts.n_elements,
                                 .free_bytes = UINT64_MAX};
+}
+
+struct narrowing {
+    bound_key_cb *cb;
+    void *ctx;
+    unsigned db;
+    bool is_known;
+    uint64_t n_keys, sum;
+    struct store_largest largest;
+};
+
+/* proposal_visit_cb */
+static void add_keys(void *ctx, const struct command *c, uint32_t argc,
+                     const struct bytes *argv)
+{
+    struct command_effects e = command_effects(c, argc, argv);
+    bool replaces =
+        (c->flags & (COMMAND_BUILDS | COMMAND_COPIES | COMMAND_DUMPED)) != 0;
+    struct narrowing *n = ctx;
+
+    n->n_keys += e.keys.n;
+    n->is_known &= n->n_keys <= COMMAND_SHORT_KEYS_MAX && e.n_patterns == 0 &&
+                   c->code != COMMAND_CODE_SELECT &&
+                   (c->flags & COMMAND_NO_TRIAL) == 0;
+    for (uint32_t i = 0; n->is_known && i < e.keys.n; i++) {
+        uint8_t access = i == 0 ? e.keys.first_access : e.keys.other_access;
+        struct store_largest key = {0, 0};
+
+        /* The old value of a destination costs nothing. */
+        if (!replaces || access != COMMAND_ACCESS_WRITE) {
+            n->is_known =
+                n->cb(n->ctx, n->db, argv[command_key_at(&e.keys, i)], &key);
+        }
+        n->sum += key.key_bytes + FRAME_BYTES;
+        n->largest.key_bytes = number_max(n->largest.key_bytes, key.key_bytes);
+        n->largest.value_bytes =
+            number_max(n->largest.value_bytes, key.value_bytes);
+    }
+}
+
+bool bound_narrow(const struct proposal *p, bound_key_cb *cb, void *ctx,
+                  struct bound_state *state)
+{
+    struct narrowing n = {.cb = cb, .ctx = ctx, .db = p->db, .is_known = true};
+
+    proposal_visit(p, add_keys, &n);
+    if (n.is_known) {
+        state->largest = n.largest;
+        state->largest.key_bytes += KEY_SPARE_BYTES;
+        state->named_bytes = n.sum;
+    }
+    return n.is_known;
 }
 
 struct smallness {
@@ -361,6 +493,8 @@ bool bound_may_exceed(const struct proposal *p, const struct bound_state *state,
         return false;
     }
     b.reply = is_single ? 0 : strlen("*0\r\n"); /* also without a command */
+    b.named_bytes = is_single && state->named_bytes > 0 ? state->named_bytes
+                                                        : BOUND_BYTES_MAX;
     proposal_visit(p, add_command, &b);
     if (b.needs_to_run || (state->is_unknown && b.depends_on_data)) {
         return true;

@@ -1,8 +1,9 @@
 /* Finds out whether the latest log entries may have written a key that a
- * transaction watches; see touched.h. */
+ * request depends on; see touched.h. */
 #include "node/leader/private.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "util/block.h"
 #include "util/checksum.h"
@@ -17,14 +18,14 @@ enum {
 };
 
 struct reading {
-    struct touched *touched;
-    uint64_t index; /* of the entry */
-    uint64_t bytes; /* of the entries so far */
+    uint64_t *all, *by_hash; /* of the log, or of the queue */
+    uint64_t index;          /* of the entry */
+    uint64_t bytes;          /* of the entries so far */
 };
 
-static uint64_t *index_of(const struct touched *t, struct bytes key)
+static uint64_t *index_of(uint64_t *by_hash, struct bytes key)
 {
-    return &t->by_hash[checksum(key.data, key.size, 0) % N_HASHES];
+    return &by_hash[checksum(key.data, key.size, 0) % N_HASHES];
 }
 
 /* proposal_visit_cb. The writes that do not name their keys are FLUSHALL,
@@ -41,13 +42,18 @@ static void record_written_keys(void *ctx, const struct command *c,
         return;
     }
     if ((c->flags & COMMAND_NO_TRIAL) != 0) {
-        r->touched->all = number_max(r->touched->all, r->index);
+        *r->all = number_max(*r->all, r->index);
     }
     keys = command_effects(c, argc, argv).keys;
     for (uint32_t i = 0; i < keys.n; i++) {
-        uint64_t *index = index_of(r->touched, argv[command_key_at(&keys, i)]);
+        uint64_t *index = index_of(r->by_hash, argv[command_key_at(&keys, i)]);
+        uint8_t access = i == 0 ? keys.first_access : keys.other_access;
 
-        *index = number_max(*index, r->index);
+        /* The source of a copy stays as it is. */
+        if (access != COMMAND_ACCESS_READ ||
+            (c->flags & (COMMAND_BUILDS | COMMAND_COPIES)) == 0) {
+            *index = number_max(*index, r->index);
+        }
     }
 }
 
@@ -73,11 +79,18 @@ static void read_entry(struct leader *l, struct reading *r, uint64_t index)
 static bool read_entries(struct leader *l, uint64_t after, uint64_t last)
 {
     struct touched *t = &l->touched;
-    struct reading r = {.touched = t};
+    struct reading r = {.all = &t->all};
 
     if (t->by_hash == NULL &&
-        (t->by_hash = calloc(N_HASHES, sizeof *t->by_hash)) == NULL) {
+        (t->by_hash = calloc(N_HASHES, 2 * sizeof *t->by_hash)) == NULL) {
         return false;
+    }
+    r.by_hash = t->by_hash;
+    t->queued_by_hash = t->by_hash + N_HASHES;
+    if (t->term != replica_term(l->replica)) {
+        /* writes.n_taken counts from 0 again. */
+        memset(t->queued_by_hash, 0, N_HASHES * sizeof *t->queued_by_hash);
+        t->all_queued = 0;
     }
     if (t->term != replica_term(l->replica) || t->last < after) {
         t->term = replica_term(l->replica);
@@ -117,10 +130,36 @@ bool leader_has_same_keys(struct leader *l, struct bytes payload,
         byte_reader(p.transaction.watches.data, p.transaction.watches.size);
     is_same = l->touched.all <= index;
     while (is_same && transaction_next_watch(&watches, &watch)) {
-        is_same = *index_of(&l->touched, watch.key) <= index;
+        is_same = *index_of(l->touched.by_hash, watch.key) <= index;
     }
     proposal_clear(&p);
     return is_same;
+}
+
+bool touched_read_unapplied(struct leader *l)
+{
+    struct touched *t = &l->touched;
+    uint64_t applied = replica_applied(l->replica);
+    uint64_t last = replica_last_index(l->replica);
+    struct reading queue = {.all = &t->all_queued,
+                            .index = l->writes.n_taken + l->writes.n};
+
+    /* A staged write is neither in the queue nor in the log. */
+    if (replica_n_staged(l->replica) > 0 || last - applied > ENTRIES_MAX ||
+        !read_entries(l, applied, last)) {
+        return false;
+    }
+    queue.by_hash = t->queued_by_hash;
+    return writes_read_new(l, record_written_keys, &queue) &&
+           t->all <= applied && t->all_queued <= l->writes.n_taken;
+}
+
+bool touched_is_unapplied(const struct leader *l, struct bytes key)
+{
+    const struct touched *t = &l->touched;
+
+    return *index_of(t->by_hash, key) > replica_applied(l->replica) ||
+           *index_of(t->queued_by_hash, key) > l->writes.n_taken;
 }
 
 void touched_close(struct leader *l)

@@ -106,6 +106,30 @@ enum write_state writes_decide(struct leader *l, size_t i)
     return to;
 }
 
+bool writes_read_new(struct leader *l, proposal_visit_cb *cb, void *ctx)
+{
+    enum { BYTES_MAX = 1024 * 1024 };
+    struct writes *q = &l->writes;
+    size_t i = q->n;
+
+    assert(q->n_in[WRITE_NEEDS_TRIAL] + q->n_in[WRITE_UNDECIDED] == 0);
+    while (i > 0 && !q->all[i - 1].has_known_keys) {
+        i--;
+    }
+    for (struct queued_write *w = q->all + i; i < q->n; i++, w++) {
+        struct proposal p;
+
+        if (w->size > BYTES_MAX ||
+            proposal_decode(w->block, w->size, &p) != 0) {
+            return false;
+        }
+        proposal_visit(&p, cb, ctx);
+        proposal_clear(&p);
+        w->has_known_keys = true;
+    }
+    return true;
+}
+
 static void release(struct leader *l, struct queued_write *w)
 {
     memory_release(l, &w->growth);

@@ -44,6 +44,7 @@ struct queued_write {
     uint32_t size;
     enum write_state state;
     bool rewinds;
+    bool has_known_keys; /* see writes_read_new */
     uint64_t origin, request_id;
     /* The ACL users that it changes; see users_changed_by. */
     uint64_t user_groups;
@@ -79,6 +80,10 @@ enum write_state writes_state(const struct leader *l, size_t i);
 /* The same, but decide first if write i is undecided. No write before it may
  * need a trial. */
 enum write_state writes_decide(struct leader *l, size_t i);
+/* Call cb for the commands of each write that this function has not read yet.
+ * Requires that no write needs a trial, or is undecided. False: a write is too
+ * large to read, or memory is short. */
+bool writes_read_new(struct leader *l, proposal_visit_cb *cb, void *ctx);
 /* Give write i its time, unless a result depends on the time that it has.
  * latest_ms is the latest time that may be right while the clocks of the voters
  * disagree, else 0. This may replace its block. */

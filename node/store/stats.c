@@ -1,6 +1,8 @@
 /* Statistics of a store, as copies that stay valid while the store changes. */
+#include "node/store/collection.h"
 #include "node/store/head.h"
 #include "node/store/internal.h"
+#include "node/store/large.h"
 #include "node/store/run.h"
 
 /* The overhead that is assumed for each entry of a stream, as
@@ -25,17 +27,22 @@ uint64_t store_memory_min(const struct store_counts *counts)
            4 * counts->n_elements;
 }
 
-/* Raise s->largest, the upper bound for the size of any key's data, to cover a
- * large collection. */
-void largest_note_head(struct store *s, uint8_t kind, const struct head *head)
+/* An upper bound of the size of a large collection, in memory or in a reply. */
+static uint64_t bytes_of_head(uint8_t kind, const struct head *head)
 {
     uint64_t each =
         kind == STORE_STREAM ? STREAM_ENTRY_BYTES : STORE_ELEMENT_BYTES;
     /* A sorted set stores each member twice, and a hash each name that expires.
      */
-    uint64_t bytes =
-        head->bytes * (kind == STORE_ZSET || head->first_ms != 0 ? 2 : 1) +
-        head->count * each;
+    return head->bytes * (kind == STORE_ZSET || head->first_ms != 0 ? 2 : 1) +
+           head->count * each;
+}
+
+/* Raise s->largest, the upper bound for the size of any key's data, to cover a
+ * large collection. */
+void largest_note_head(struct store *s, uint8_t kind, const struct head *head)
+{
+    uint64_t bytes = bytes_of_head(kind, head);
 
     if (bytes > s->largest.key_bytes) {
         s->largest.key_bytes = bytes;
@@ -62,6 +69,26 @@ struct store_largest store_get_largest(const struct store *s)
     l.key_bytes = PACKED_BYTES +
                   (l.key_bytes > l.value_bytes ? l.key_bytes : l.value_bytes);
     return l;
+}
+
+struct store_largest store_get_largest_of(struct store *s, unsigned db,
+                                          struct bytes key)
+{
+    const struct store_item *item = store_get(s, db, key);
+    uint64_t bytes = item != NULL ? item_data_bytes(item) : 0;
+    struct collection c;
+
+    if (item == NULL || store_item_type(item) == STORE_STRING) {
+        return (struct store_largest){bytes, bytes};
+    }
+    collection_open(&c, s, db, key, store_item_kind(item), item);
+    if (!store_type_is_tree(store_item_type(item))) {
+        /* It counts as the tree that it may become. */
+        return (struct store_largest){
+            2 * (bytes + c.count * STORE_ELEMENT_BYTES), bytes};
+    }
+    return (struct store_largest){bytes + bytes_of_head(c.type, &c.head),
+                                  bytes + c.head.element_max};
 }
 
 static struct store_map_stats map_stats(const struct store *s, unsigned map)

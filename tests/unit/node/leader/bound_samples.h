@@ -55,6 +55,7 @@ static const struct samples {
      "HSET a [# #]; HSETNX a # #; HSTRLEN a 1; HVALS a"},
     {{"HSET a 1 @ [# #]", "HSETEX a EX 99 FIELDS 3 1 @ @ 1 @ 1",
       "HSET a (# #)"},
+     "RESTORE d# 0 $; "
      "COPY a d#; HEXPIRE a 9 FIELDS 128 (1); HPEXPIRE a 9 FIELDS 1 1; "
      "HEXPIREAT a 9999999999 FIELDS 1 1; HPEXPIREAT a 1 FIELDS 1 1; "
      "HEXPIRETIME a FIELDS 128 (1); HPEXPIRETIME a FIELDS 1000 [1]; "
@@ -67,7 +68,8 @@ static const struct samples {
      "SINTER (a); SINTERCARD 128 (a); SINTERSTORE d# (a); SISMEMBER a m; "
      "SMEMBERS a; SMISMEMBER a (m); SMOVE a b m; SPOP a; SPOP a 999; "
      "SRANDMEMBER a -20; SREM a (m); SSCAN a 0; SUNION (a); "
-     "SUNIONSTORE d# (a); ZUNIONSTORE d# 2 a b"},
+     "SUNIONSTORE d# (a); ZUNIONSTORE d# 2 a b; ZINTERSTORE d# 1 a; "
+     "SUNIONSTORE d# a; SORT a ALPHA STORE d#; RESTORE d# 0 $"},
     {{"ZADD a [1.1e-300 #]; ZADD b (1 #)", "ZADD a 1 @ 1 @ 1 @"},
      "BZMPOP 0 128 (a) MIN COUNT 9999; BZPOPMAX (a) 0; BZPOPMIN (a) 0; "
      "COPY a d#; RESTORE d# 0 $; ZADD a 1 @ 1 @ 1 @; ZADD b 1 #; ZCARD a; "
@@ -102,7 +104,7 @@ static const struct samples {
      "XREADGROUP GROUP h c COUNT 999 STREAMS a >; "
      "XREADGROUP GROUP g c STREAMS a a a 0 0 0; "
      "XREADGROUP GROUP g c COUNT 1 STREAMS a 0; XREVRANGE a + - COUNT 50; "
-     "XSETID a 9-9; XTRIM a MAXLEN 1"},
+     "XSETID a 9-9; XTRIM a MAXLEN 1; RESTORE d# 0 $"},
 };
 
 #endif

@@ -1,5 +1,7 @@
 /* What a write takes when it is applied stays within the leader's estimate
  * (tests/lib/cost_check.h), whatever precedes it in the queue or the log. */
+#include "node/rdb/rdb.h"
+#include "node/store/large.h"
 #include "tests/lib/cost_check.h"
 #include "tests/lib/harness.h"
 #include "tests/lib/line.h"
@@ -33,11 +35,20 @@ static char context[200], last_error[200];
 
 /* ---- the leader ---- */
 
+static bool size_of_key(void *ctx, unsigned db, struct bytes key,
+                        struct store_largest *out)
+{
+    *out = store_get_largest_of(ctx, db, key);
+    return true;
+}
+
+/* The sizes of its own keys give the lowest estimate that a write can get. */
 static void applying(void *ctx, const struct proposal *p)
 {
     (void)ctx;
-    (void)p;
     cost_check_begin(&check, s.r->machine);
+    (void)bound_narrow(p, size_of_key, machine_store(s.r->machine),
+                       &check.state);
 }
 
 static void applied(void *ctx, uint64_t index, uint64_t term,
@@ -464,6 +475,137 @@ static void test_bound_ordinary_writes_need_no_trial(void **state)
     }
 }
 
+static bool needs_trial(const char *call, enum form form)
+{
+    size_t before = s.leader->writes.n_in[WRITE_NEEDS_TRIAL];
+
+    send_commands(call, form);
+    return s.leader->writes.n_in[WRITE_NEEDS_TRIAL] > before;
+}
+
+static void prepare_backlog(void)
+{
+    s.leader->options.request_bytes_max = MIB;
+    prepare("SADD a (#); ZADD z (1 #); +SADD backlog @; SETRANGE s 40000000 x",
+            settings);
+}
+
+static void test_bound_unrelated_large_key_causes_no_trial(void **state)
+{
+    static const char *const calls[] = {
+        "SUNIONSTORE d a b", "ZUNIONSTORE d 2 a z", "ZRANGESTORE d z 0 -1",
+        "SUNIONSTORE backlog (a)", "ZPOPMIN z 20"};
+
+    (void)state;
+    prepare_backlog();
+    /* The earlier calls are queued in the first pass, and then logged. */
+    for (unsigned pass = 0; pass < 2; pass++) {
+        for (size_t i = 0; i < sizeof calls / sizeof *calls; i++) {
+            assert_false(needs_trial(calls[i], PLAIN));
+            if (pass == 1) {
+                log_all();
+            }
+        }
+        apply_all();
+    }
+    assert_false(needs_trial("SADD a m; SMEMBERS a", IN_TRANSACTION));
+    apply_all();
+    assert_int_equal(n_errors, 0);
+}
+
+static void test_bound_key_of_an_unapplied_write_may_be_large(void **state)
+{
+    static const char *const writes[] = {
+        "RENAME backlog a", "COPY backlog a REPLACE", "SUNIONSTORE a backlog"};
+
+    (void)state;
+    for (size_t i = 0; i < sizeof writes / sizeof *writes; i++) {
+        for (size_t k = 0; k < N_SETTINGS; k++) {
+            prepare_backlog();
+            send_commands(writes[i], settings[k].form);
+            if (settings[k].stage == APPLIED) {
+                apply_all();
+            } else if (settings[k].stage == LOGGED) {
+                log_all();
+            }
+            send_commands("SPOP a 999", PLAIN);
+            apply_all();
+            assert_int_equal(n_errors, 1);
+            assert_non_null(strstr(last_error, "limit reply"));
+        }
+    }
+}
+
+static void test_bound_keys_of_another_database_may_be_large(void **state)
+{
+    (void)state;
+    prepare_backlog();
+    send_commands("MOVE backlog 1", PLAIN);
+    apply_all();
+    assert_true(needs_trial("SELECT 1; SPOP backlog 999", IN_TRANSACTION));
+    apply_all();
+    send_commands("SWAPDB 0 1", PLAIN);
+    assert_true(needs_trial("SPOP backlog 999", PLAIN));
+}
+
+static void test_bound_restore_is_tried_only_near_a_limit(void **state)
+{
+    static const char *const data[] = {"+RPUSH a (#)", "+ZADD a (1 #)",
+                                       "+XADD a * (f #)",
+                                       "SETRANGE a 900000 x"};
+    struct oom_memory memory;
+
+    (void)state;
+    for (size_t i = 0; i < sizeof data / sizeof *data; i++) {
+        take_dump(data[i]);
+        assert_false(needs_trial("RESTORE d 0 $", PLAIN));
+        apply_all();
+        assert_int_equal(n_errors, 0);
+    }
+    s.leader->options.memory_max = (uint64_t)8 * MIB;
+    run("SET k v", settings, "+RESTORE d# 0 $", PLAIN);
+    memory = leader_memory(s.leader);
+    assert_true(n_errors > 0 && oom_free_bytes(&memory) > 0);
+}
+
+/* A payload with one string that LZF has shrunk 88 times, alone or in a list.
+ */
+static void make_compressed_dump(bool is_list, unsigned n_repeats)
+{
+    enum { REPEATED_BYTES = 264 };
+    uint8_t length[RDB_LENGTH_MAX];
+    uint64_t crc;
+
+    buffer_clear(&dump);
+    buffer_append(&dump, is_list ? "\1\1\xc3" : "\0\xc3", is_list ? 3 : 2);
+    buffer_append(&dump, length, rdb_put_length(length, 2 + 3 * n_repeats));
+    buffer_append(&dump, length,
+                  rdb_put_length(length, 1 + REPEATED_BYTES * n_repeats));
+    buffer_append(&dump, "\0x", 2);
+    for (unsigned i = 0; i < n_repeats; i++) {
+        buffer_append(&dump, "\xe0\xff\0", 3);
+    }
+    buffer_append(&dump, "\x09\0", 2);
+    crc = htole64(rdb_checksum(0, buffer_data(&dump), buffer_size(&dump)));
+    buffer_append(&dump, &crc, sizeof crc);
+}
+
+static void test_bound_compressed_restore_stays_within(void **state)
+{
+    (void)state;
+    make_compressed_dump(false, 20000);
+    run_without_error("SET k v", settings, "RESTORE d 0 $; GET d; GET d",
+                      IN_TRANSACTION);
+    make_compressed_dump(true, 20000);
+    assert_false(needs_trial("RESTORE e 0 $", PLAIN));
+    apply_all();
+    make_compressed_dump(true, 130000);
+    assert_true(needs_trial("RESTORE f 0 $", PLAIN));
+    assert_true(replica_grace_ms(s.r) > 0);
+    apply_all();
+    assert_int_equal(n_errors, 0);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, lead, close_node)
@@ -475,6 +617,11 @@ int main(void)
         TEST(test_bound_repeated_key_above_a_limit_is_rejected),
         TEST(test_bound_entries_of_an_earlier_leader_cause_a_trial),
         TEST(test_bound_ordinary_writes_need_no_trial),
+        TEST(test_bound_unrelated_large_key_causes_no_trial),
+        TEST(test_bound_key_of_an_unapplied_write_may_be_large),
+        TEST(test_bound_keys_of_another_database_may_be_large),
+        TEST(test_bound_restore_is_tried_only_near_a_limit),
+        TEST(test_bound_compressed_restore_stays_within),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
