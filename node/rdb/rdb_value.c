@@ -65,6 +65,8 @@ struct elements {
     const struct encoding *encoding;
     uint64_t earliest_ms;
     struct rdb_text texts[2];
+    /* All elements set the same fields, so it is zeroed only once. */
+    struct rdb_part part;
 };
 
 static const struct encoding *find_encoding(unsigned type)
@@ -190,34 +192,34 @@ static void emit_element(struct rdb_value *v, const struct rdb_part *part)
 static void read_unpacked(struct elements *e)
 {
     struct rdb_value *v = e->value;
-    struct rdb_part part = {.kind = RDB_PART_ELEMENT};
     uint64_t n;
 
     for (const char *field = e->encoding->fields; *field != '\0'; field++) {
         switch (*field) {
         case 'n':
-            part.name = rdb_value_string(v, &e->texts[0]);
+            e->part.name = rdb_value_string(v, &e->texts[0]);
             break;
         case 'v':
-            part.value = rdb_value_string(v, &e->texts[1]);
+            e->part.value = rdb_value_string(v, &e->texts[1]);
             break;
         case 'd':
-            part.score = take_text_score(v);
+            e->part.score = take_text_score(v);
             break;
         case 'b':
             n = rdb_reader_uint(v->reader, 8);
-            memcpy(&part.score, &n, sizeof n);
+            memcpy(&e->part.score, &n, sizeof n);
             break;
         case 'E':
             n = rdb_reader_uint(v->reader, 8);
-            part.time_ms = n == UINT64_MAX ? 0 : n == 0 ? 1 : n;
+            e->part.time_ms = n == UINT64_MAX ? 0 : n == 0 ? 1 : n;
             break;
         default:
             n = rdb_reader_length(v->reader);
-            part.time_ms = *field == 'r' && n > 0 ? n + e->earliest_ms - 1 : n;
+            e->part.time_ms =
+                *field == 'r' && n > 0 ? n + e->earliest_ms - 1 : n;
         }
     }
-    emit_element(v, &part);
+    emit_element(v, &e->part);
 }
 
 static void read_packed(struct elements *e)
@@ -229,23 +231,22 @@ static void read_packed(struct elements *e)
         return;
     }
     while (rdb_value_has_item(v, &p)) {
-        struct rdb_part part = {.kind = RDB_PART_ELEMENT};
         char name[RDB_ITEM_TEXT_MAX], value[RDB_ITEM_TEXT_MAX];
         for (const char *field = e->encoding->fields; *field != '\0'; field++) {
             struct rdb_item item = rdb_value_item(v, &p);
             bool is_integer = item.text.data == NULL;
             if (*field == 'n') {
-                part.name = rdb_item_text(&item, name);
+                e->part.name = rdb_item_text(&item, name);
             } else if (*field == 'v') {
-                part.value = rdb_item_text(&item, value);
+                e->part.value = rdb_item_text(&item, value);
             } else if (*field == 'd') {
-                part.score = is_integer ? (double)item.integer
-                                        : parse_score(v, item.text);
+                e->part.score = is_integer ? (double)item.integer
+                                           : parse_score(v, item.text);
             } else if (rdb_value_require(v, is_integer, "invalid expiry")) {
-                part.time_ms = (uint64_t)item.integer;
+                e->part.time_ms = (uint64_t)item.integer;
             }
         }
-        emit_element(v, &part);
+        emit_element(v, &e->part);
     }
 }
 
@@ -277,7 +278,9 @@ static void read_elements(struct elements *e)
 
 int rdb_value_read(struct rdb_value *v, unsigned type)
 {
-    struct elements e = {.value = v, .encoding = find_encoding(type)};
+    struct elements e = {.value = v,
+                         .encoding = find_encoding(type),
+                         .part.kind = RDB_PART_ELEMENT};
 
     v->excess = NULL;
     if (e.encoding == NULL) {

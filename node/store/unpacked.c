@@ -361,6 +361,9 @@ void unpacked_next(struct collection_iter *it, struct element *e)
             }
             return;
         }
+        if (it->n_left >= run_of(item)->count) {
+            node_prefetch(item, run_of(item)->size);
+        }
         it->run = item;
         it->at = it->reverse ? run_of(item)->count : 0;
     }
