@@ -450,8 +450,9 @@ struct store_item *run_clone(const struct store_item *item, size_t extra)
 {
     size_t size = used_bytes(run_of(item)) + extra;
 
-    if (extra > 0) {
-        assert(size <= BYTES_MAX);
+    assert(extra == 0 || size <= BYTES_MAX);
+    /* A push of many elements pays for its own clone. */
+    if (extra > 0 && extra <= BODY_MAX) {
         size += size / SLACK_SHARE;
         size = size < BYTES_MAX ? size : BYTES_MAX;
     }
