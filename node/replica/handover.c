@@ -146,6 +146,11 @@ static uint32_t tolerated_us(const struct replica *r)
 {
     uint64_t us = handover_tolerated_us(r);
 
+    /* Large work delays the probes, and their results outlast its grace
+     * period. */
+    if (r->driver.now_ms < r->pulse.grace_until_ms + FOLLOWER_MS) {
+        us = number_max(us, r->pulse.grace_ms * 1000);
+    }
     if (is_placed(r) && r->handover.placed_us != SICKNESS_UNKNOWN) {
         us = number_max(us, 2 * (uint64_t)r->handover.placed_us);
     }

@@ -308,6 +308,26 @@ static void test_handover_one_slow_second_is_ignored(void **state)
     harness_close(&s);
 }
 
+/* The probes wait for the large steps of all nodes. */
+static void test_handover_slowness_after_large_work_is_ignored(void **state)
+{
+    (void)state;
+    lead();
+    assert_stays(8 * SECOND);
+    followers[2].trip_ms = followers[3].trip_ms = 100;
+    for (unsigned i = 0; i < 4; i++) {
+        replica_expect_bytes(s.r, 64 << 20);
+        assert_stays(SECOND);
+    }
+    followers[2].trip_ms = followers[3].trip_ms = 0;
+    assert_stays(12 * SECOND);
+    /* A small grace period excuses only a small delay. */
+    followers[2].trip_ms = followers[3].trip_ms = 100;
+    replica_expect_bytes(s.r, 4 << 20);
+    assert_in_range(run(MINUTE), 1, 8 * SECOND);
+    harness_close(&s);
+}
+
 /* Be slow for most of DIAGNOSIS_CONFIRM_MS, and then have no majority to
  * compare with for gap_ms. Returns the time from then to the handover. */
 static uint64_t run_with_gap(uint64_t gap_ms)
@@ -670,6 +690,7 @@ int main(void)
         cmocka_unit_test(
             test_handover_far_leader_transfers_to_the_highest_priority),
         cmocka_unit_test(test_handover_one_slow_second_is_ignored),
+        cmocka_unit_test(test_handover_slowness_after_large_work_is_ignored),
         cmocka_unit_test(test_handover_only_a_long_gap_restarts_the_count),
         cmocka_unit_test(test_handover_slow_leader_stays_while_a_voter_asks),
         cmocka_unit_test(
