@@ -24,6 +24,17 @@ static void report(uint64_t from, bool ready, uint64_t space_bytes)
     harness_receive(&s, from, &m);
 }
 
+static int submit(const struct proposal *p)
+{
+    uint32_t n_bytes;
+    void *payload = proposal_encode(p, &n_bytes);
+    int rv = leader_propose(s.leader, replica_term(s.r), payload, n_bytes);
+
+    block_unref(payload);
+    harness_settle(&s);
+    return rv;
+}
+
 /* Propose a command whose second argument has this size. */
 static int propose(uint16_t code, const char *first, size_t size)
 {
@@ -31,13 +42,8 @@ static int propose(uint16_t code, const char *first, size_t size)
     struct bytes argv[] = {bytes_of(""), bytes_of(first), {value, size}};
     struct proposal p = {
         .kind = PROPOSAL_COMMAND, .code = code, .argc = 3, .argv = argv};
-    uint32_t n_bytes;
-    void *payload = proposal_encode(&p, &n_bytes);
-    int rv = leader_propose(s.leader, replica_term(s.r), payload, n_bytes);
 
-    block_unref(payload);
-    harness_settle(&s);
-    return rv;
+    return submit(&p);
 }
 
 static int set(size_t size)
@@ -187,6 +193,21 @@ static void test_health_disconnected_voter_stores_nothing(void **state)
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
+/* A flush waits for that entry, so it could not free the space otherwise. */
+static void test_health_level_entry_may_use_the_last_reserve(void **state)
+{
+    const struct proposal level = {.kind = PROPOSAL_LEVEL,
+                                   .level = LEVEL_SERVED};
+
+    (void)state;
+    report(2, true, 0);
+    report(3, true, 0);
+    assert_int_equal(submit(&level), ERR_NOSPACE);
+    report(2, true, 1024);
+    assert_int_equal(del(1), ERR_NOSPACE);
+    assert_int_equal(submit(&level), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -196,6 +217,7 @@ int main(void)
         TEST(test_health_write_for_full_followers_is_rejected),
         TEST(test_health_uncommitted_writes_take_the_space),
         TEST(test_health_full_follower_that_lags_has_no_space),
+        TEST(test_health_level_entry_may_use_the_last_reserve),
         TEST(test_health_small_disk_is_reported),
         TEST(test_health_small_followers_limit_the_growth),
         TEST(test_health_disconnected_voter_stores_nothing),
