@@ -313,7 +313,8 @@ void command_scan_elements(struct command_env *env, uint8_t type,
     }
     if (error == NULL && c.count > 0) {
         s.allows_novalues =
-            type == STORE_HASH && level_get(env->store) >= LEVEL_6;
+            type == STORE_HASH &&
+            (env->is_unlogged || level_get(env->store) >= LEVEL_6);
         error = scan_parse(argc - 1, argv + 1, &s);
     }
     if (error != NULL) {

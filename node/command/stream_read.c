@@ -227,9 +227,9 @@ static bool open_source(struct command_env *env, const struct stream_read *r,
 {
     struct stream *s = &out->s;
     struct stream_id id = STREAM_ID_MIN;
-    /* "+" reads the last entry from feature level 6 on. */
+    /* "+" reads the last entry, except in a log entry below level 6. */
     bool wants_last = !r->has_group && bytes_is(r->ids[i], "+") &&
-                      level_get(env->store) >= LEVEL_6;
+                      (env->is_unlogged || level_get(env->store) >= LEVEL_6);
 
     if (!(r->has_group ? command_open_group(env, r->keys[i], r->group,
                                             " in XREADGROUP with GROUP option",

@@ -132,6 +132,19 @@ static void test_cursors_options_of_level_6_are_rejected_below_it(void **state)
     assert_reply_prefix(f, "*1\r\n");
 }
 
+/* A read can precede the entry that raises the level of a cluster. */
+static void test_cursors_options_outside_the_log_need_no_level(void **state)
+{
+    struct fixture *f = *state;
+
+    check(f, "HSET h f v", ":1\r\n");
+    check(f, "XADD s 1 f v", "$3\r\n1-0\r\n");
+    f->env.is_unlogged = true;
+    check(f, "HSCAN h 0 NOVALUES", "*2\r\n$1\r\n0\r\n*1\r\n$1\r\nf\r\n");
+    run(f, "XREAD STREAMS s +");
+    assert_reply_prefix(f, "*1\r\n");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -139,6 +152,7 @@ int main(void)
         TEST(test_cursors_of_a_set_become_short_and_stay_valid),
         TEST(test_cursors_of_old_entries_that_look_short_skip_nothing),
         TEST(test_cursors_options_of_level_6_are_rejected_below_it),
+        TEST(test_cursors_options_outside_the_log_need_no_level),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
