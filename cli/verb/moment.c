@@ -18,10 +18,11 @@ enum { TEXT_MAX = 80, UNSET = -1, ZONE_S_MAX = 14 * 3600 };
 static const struct date_form {
     const char *form;
     int days_back; /* from today; UNSET if the form does not say */
-} dates[] = {{"%Y-%m-%d", UNSET}, {"%Y/%m/%d", UNSET},
-             {"%d.%m.%Y", UNSET}, {"%a, %d %b %Y", UNSET},
-             {"%a %b %d", UNSET}, {"%b %d", UNSET},
-             {"TODAY", 0},        {"YESTERDAY", 1}};
+} dates[] = {{"%Y-%m-%d", UNSET},    {"%Y/%m/%d", UNSET},
+             {"%d.%m.%Y", UNSET},    {"%a, %d %b %Y", UNSET},
+             {"%a %d %b %Y", UNSET}, {"%d %b %Y", UNSET},
+             {"%a %b %d", UNSET},    {"%b %d", UNSET},
+             {"TODAY", 0},           {"YESTERDAY", 1}};
 static const char *const times[] = {"%I:%M:%S %p", "%I:%M %p", "%I %p",
                                     "%H:%M:%S", "%H:%M"};
 
