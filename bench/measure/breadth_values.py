@@ -1,5 +1,8 @@
-"""Families of `run.py breadth`: strings, bitmaps, HyperLogLogs, and many small collections."""
-from breadth_case import Family, joined, many
+"""Families of `run.py breadth`: strings, bitmaps, HyperLogLogs, many small collections, and
+small requests that make large values."""
+from typing import Any
+
+from breadth_case import Family, Maker, joined, many
 from breadth_sides import Side, until
 
 
@@ -114,4 +117,37 @@ def expiry(f: Family) -> None:
           prepare=many('MSET', n, lambda i: f'@{f.member(i)} {f.text(30)}'))
 
 
-FAMILIES = strings, small, bits, hyperloglog, expiry
+def makes(f: Family) -> None:
+    """Small requests that make, copy or scan a large value. None may cause an election."""
+    n, n_members, n_logs = min(f.size(6 * 10**6), 60 * 10**6), f.size(20000), f.size(20)
+    f.fill([f'SETRANGE @a {n} x', f'SADD @one {f.text()}',
+            f'MSET @x {f.text(3000 * f.times**0.5)} @y {f.text(3000 * f.times**0.5)}',
+            *many('SADD @set', n_members, f.member),
+            *(f'SADD @few {f.member(i)}' for i in range(0, n_members, n_members // 10))])
+    f.fill([*many('PFADD @log', 5000, f.member), *(f'COPY @log @log{i}' for i in range(n_logs))])
+
+    def add(name: str, make: Maker, **fields: Any) -> None:
+        f.add(name, make, 1, n_rounds=2, has_gateway=False, **fields)
+    far = f'SETRANGE @far {n} x'
+    add('setrange', far, prepare='DEL @far')
+    add('bitfield', f'BITFIELD @far SET u8 {n * 8} 1', prepare='DEL @far')
+    add('bitop', 'BITOP NOT @far @a')
+    add('append-to-copy', 'APPEND @far x', prepare='COPY @a @far REPLACE')
+    add('get', 'GET @a')
+    add('srandmember', f'SRANDMEMBER @one -{n // 250}')
+    dumps: list[bytes] = []  # both sides restore the first, which is that of Redis
+    f.custom('restore-lzf', lambda side, _: side.main.call(
+        'RESTORE', f.expand('@far'), 0, dumps[0], 'REPLACE'), sends='RESTORE', n_rounds=2,
+        setup=lambda side: dumps.append(side.main.call('DUMP', f.expand('@a'))), has_gateway=False)
+    add('multi', f'MULTI; {far}; EXEC', prepare='DEL @far')
+    add('script', f'EVAL redis.call([[setrange]],KEYS[1],{n},1) 1 @far', prepare='DEL @far')
+    add('once', lambda i: f'ONCE token{i} {far}', prepare='DEL @far', is_fresh=True,
+        instead=lambda i: f'SET @token{i} 1 NX EX 60; {far}')
+    add('lcs', 'LCS @x @y')
+    add('pfmerge', f'PFMERGE @merged {joined(n_logs, "@log{}".format)}', prepare='DEL @merged')
+    add('sort-store', 'SORT @set ALPHA STORE @to')
+    add('sunionstore', 'SUNIONSTORE @to @set @few')
+    add('zunionstore', 'ZUNIONSTORE @to 2 @set @few')
+
+
+FAMILIES = strings, small, bits, hyperloglog, expiry, makes
