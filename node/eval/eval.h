@@ -45,9 +45,6 @@ struct eval_host {
     bool (*pace)(void *ctx);
     uint64_t (*now_us)(void *ctx);
     void (*log)(void *ctx, enum script_log_level level, struct bytes text);
-    /* Called before a command that may run long without a pause
-     * (command_may_stall). May be NULL. */
-    void (*expect_stall)(void *ctx);
     /* Called when a command has failed and its script has continued anyway, as
      * after redis.pcall. error is borrowed, and may be truncated. May be
      * NULL. */

@@ -209,11 +209,6 @@ void replica_send_message(struct replica *r, uint64_t to,
     outbound_send_message(r, to, m);
 }
 
-bool replica_expects_stall(struct replica *r)
-{
-    return replica_now(r) < r->pulse.stall_until_ms;
-}
-
 void replica_fail(struct replica *r, int code, const char *text)
 {
     driver_fatal(r, code, "%s", text);

@@ -116,9 +116,6 @@ bool replica_is_writing(const struct replica *r);
 uint64_t replica_peer_in(const struct replica *r, unsigned slot);
 void replica_send_message(struct replica *r, uint64_t to,
                           const struct wire_message *m);
-/* Whether the followers were warned that this node's loop may block
- * (replica_expect_stall). */
-bool replica_expects_stall(struct replica *r);
 /* Report an error that ends the process. */
 void replica_fail(struct replica *r, int code, const char *text);
 

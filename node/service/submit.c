@@ -413,14 +413,10 @@ static const struct command *unwrap(struct session *session, uint32_t *argc,
 /* If the command may block the event loop for long, have the followers extend
  * their election timeout. The notice reaches them in time even for a read,
  * because a read runs only after a round of messages to the followers. */
-static void expect_stall(struct core *s, const struct command *command,
-                         uint32_t argc)
+static void expect_stall(struct core *s, uint32_t argc)
 {
     if (argc > COMMAND_SHORT_KEYS_MAX && s->replica != NULL) {
         replica_expect_bytes(s->replica, (uint64_t)argc * REPLICA_KEY_BYTES);
-    }
-    if (command_may_stall(command) && s->replica != NULL) {
-        replica_expect_stall(s->replica);
     }
 }
 
@@ -472,7 +468,7 @@ bool session_submit(struct session *session, uint32_t argc,
     session_used(session, command, core_count_command(s));
     if (command != NULL) {
         core_calls(s, command)->n++;
-        expect_stall(s, command, argc);
+        expect_stall(s, argc);
         if (!list_is_empty(&s->clients->monitors.all)) {
             monitor_show(session, command, argc, argv);
         }

@@ -85,11 +85,10 @@ static void pause_in(const char *script)
     assert_int_equal(replica_deadline_ms(s.r), 0);
 }
 
-/* The followers get the longer time before LCS runs, and only once. */
+/* The followers get the longer time before a long LCS runs. */
 static void test_trial_announces_a_stall_before_lcs(void **state)
 {
     struct wire_message m = harness_message(WIRE_HEALTH);
-    uint64_t first = last_index();
     (void)state;
     m.as.health.space_bytes = UINT64_MAX;
     harness_receive(&s, 2, &m);
@@ -98,13 +97,15 @@ static void test_trial_announces_a_stall_before_lcs(void **state)
     harness_receive(&s, 2, &m);
     harness_advance(&s, 20);
     assert_int_equal(harness_last(&s, 2, WIRE_PULSE)->as.pulse.timeout_ms, 75);
-    propose(
-        "EVAL \"redis.call('lcs', 'a', 'b') redis.call('lcs', 'a', 'b')\" 0");
-    replica_flush(s.r);
-    assert_int_equal(last_index(), first);
-    assert_int_equal(harness_last(&s, 2, WIRE_PULSE)->as.pulse.timeout_ms, 300);
-    replica_timer(s.r);
-    assert_int_equal(last_index(), first + 1);
+    propose("EVAL \"redis.call('lcs', 'a', 'b')\" 0");
+    harness_advance(&s, 20);
+    assert_int_equal(harness_last(&s, 2, WIRE_PULSE)->as.pulse.timeout_ms, 75);
+    propose("EVAL \"redis.call('setrange', 'a', 8000, 'x') "
+            "redis.call('lcs', 'a', 'a')\" 0");
+    commit();
+    assert_last_reply("$-1");
+    assert_int_equal(
+        (uint32_t)harness_last(&s, 2, WIRE_PULSE)->as.pulse.timeout_ms, 300);
 }
 
 static void submit(const char *text)

@@ -96,7 +96,7 @@ static uint64_t grace_for(const char *text)
     const struct command *c;
     struct line l;
 
-    while (replica_expects_stall(s.r) || replica_grace_ms(s.r) > 0) {
+    while (s.now_ms < s.r->pulse.stall_until_ms || replica_grace_ms(s.r) > 0) {
         harness_advance(&s, 100);
         commit();
         harness_clear_sent(&s);
