@@ -82,7 +82,8 @@ struct store {
     enum store_source move;  /* as its item says */
     uint64_t used_maps;      /* bit n: map n may have memory */
     struct store_scratch element_key, order_key;
-    uint64_t work; /* since the last call of pace */
+    uint64_t work;           /* since the last call of pace */
+    uint64_t expected_bytes; /* during a notice (large.h), else 0 */
     store_pace_cb pace;
     void *pace_ctx;
     struct tree_garbage garbage;

@@ -8,21 +8,18 @@
 /* Work on more bytes than a value and its copy pauses in between. */
 enum { STEP_BYTES_MAX = 2 * STORE_VALUE_MAX };
 
-/* store_pace calls back with a `work` of 0, so any other is a notice. */
 void store_announce(struct store *s, uint64_t n_bytes)
 {
-    uint64_t work = s->work;
-
     if (s->pace != NULL) {
-        s->work = number_min(n_bytes, STEP_BYTES_MAX);
+        s->expected_bytes = number_min(n_bytes, STEP_BYTES_MAX);
         s->pace(s->pace_ctx);
-        s->work = work;
+        s->expected_bytes = 0;
     }
 }
 
 uint64_t store_expected_bytes(const struct store *s)
 {
-    return s->work;
+    return s->expected_bytes;
 }
 
 void store_expect_elements(struct store *s, const struct store_item *item)
@@ -31,7 +28,8 @@ void store_expect_elements(struct store *s, const struct store_item *item)
 
     if (s->has_large_elements &&
         head_decode(store_item_type(item), store_item_value(item), &head)) {
-        store_expect(s, head.element_max);
+        /* element_max stays when that element is removed. */
+        store_expect(s, number_min(head.element_max, head.bytes));
     }
 }
 

@@ -148,6 +148,9 @@ static void test_pulse_grace_follows_what_a_request_makes(void **state)
         {"BITCOUNT a", true},
         {"EVAL redis.call([[rpush]],[[q]],redis.call([[get]],[[a]])) 0", true},
         {"LMOVE q r LEFT LEFT", true},
+        {"RPUSH r x y", true},
+        {"LPOP r", true},
+        {"LPOP r", false}, /* the large element is gone */
         {"SADD set aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa", false},
         {"SRANDMEMBER set -100000", true}};
 
