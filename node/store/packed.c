@@ -110,27 +110,21 @@ bool packed_first(const struct packed *p, struct packed_at *at)
     return packed_advance(p, at);
 }
 
-/* The two bytes before the end of a name. A stored name always has them,
- * because the count and its size precede it. */
-static uint16_t ending(struct bytes name)
+/* Names often begin alike, so their endings are compared first. */
+static inline bool is_same_name(struct bytes a, struct bytes b)
 {
-    uint16_t two;
-
-    memcpy(&two, name.data + name.size - sizeof two, sizeof two);
-    return two;
+    return a.size == b.size &&
+           (a.size < 2 ||
+            memcmp(a.data + a.size - 2, b.data + b.size - 2, 2) == 0) &&
+           bytes_compare(a, b) == 0;
 }
 
 bool packed_find(const struct packed *p, struct bytes name,
                  struct packed_at *at)
 {
-    /* Names often begin alike, so their endings are compared first. */
-    uint16_t mask = name.size >= sizeof mask ? UINT16_MAX : 0;
-    uint16_t wanted = mask != 0 ? ending(name) : 0;
     struct packed_at here = before_first;
 
-    while (advance(p, &here) && ((ending(here.element.name) & mask) != wanted ||
-                                 here.element.name.size != name.size ||
-                                 bytes_compare(here.element.name, name) != 0)) {
+    while (advance(p, &here) && !is_same_name(here.element.name, name)) {
     }
     *at = here;
     return here.size > 0;

@@ -41,7 +41,11 @@ static void check_packed(uint8_t type, struct bytes value)
         }
     }
     if (value.size >= 8 && packed_fits(&p, NULL, &added)) {
-        packed_find_sorted(&p, &added, &at);
+        if (type == STORE_ZSET) {
+            packed_find_sorted(&p, &added, &at);
+        } else {
+            (void)packed_find(&p, added.name, &at);
+        }
         assert(packed_splice(&p, &at, 0, &added) == 0);
         assert(packed_find(&p, added.name, &at));
         assert(packed_splice(&p, &at, 1, NULL) == 0);
