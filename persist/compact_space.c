@@ -125,9 +125,10 @@ uint64_t compact_space_of_merge(uint64_t file_bytes, const struct live *live)
                : bytes;
 }
 
-/* Return the space that the next base still needs. It is 0 if that would leave
- * too little for the log: then the program gets the rest of the disk. It grows
- * in steps, like working_bytes. The caller holds `lock`. */
+/* Return the space that the next base still needs. It is 0 if the base cannot
+ * fit, or if even after it too little would be left for the log: then the
+ * program gets the rest of the disk. It grows in steps, like working_bytes. The
+ * caller holds `lock`. */
 static uint64_t base_bytes(const struct wal_private *w)
 {
     const struct compaction *c = &w->compaction;
@@ -138,12 +139,15 @@ static uint64_t base_bytes(const struct wal_private *w)
         w->counters.chain_bytes + wal_log_bytes(w), live);
     uint64_t bytes =
         number_excess(all, (uint64_t)((double)all * c->merged_share));
+    uint64_t dead = number_excess(w->counters.chain_bytes, all);
 
     if (!__atomic_load_n(&w->compact_running, __ATOMIC_RELAXED) ||
-        live->unit == 0 || space < bytes + all / 4 ||
+        live->unit == 0 || space < bytes || space + dead < bytes + all / 4 ||
         space >= AMPLE_BASES * all) {
         return 0;
     }
+    /* The last two files of the log and their deltas can precede the merge. */
+    bytes += number_min(2 * LAST_BYTES, all / 4);
     return bytes > c->base_bytes + number_max(bytes / 8, USEFUL_BYTES)
                ? bytes
                : number_min(bytes, c->base_bytes);
