@@ -37,8 +37,8 @@ static void check_sizes(struct fixture *f, size_t a_size, size_t b_size)
         assert_int_equal(to.size,
                          truth == 3 || a_size > b_size ? a_size : b_size);
         for (size_t i = 0; i < to.size * 8; i++) {
-            unsigned row =
-                2 * (a[i / 8] >> i % 8 & 1u) + (b[i / 8] >> i % 8 & 1u);
+            unsigned row = 2 * ((unsigned)a[i / 8] >> i % 8 & 1) +
+                           ((unsigned)b[i / 8] >> i % 8 & 1);
 
             assert_int_equal(to.data[i / 8] >> i % 8 & 1, truth >> row & 1);
         }
