@@ -87,7 +87,7 @@ static int check_batch(const wal_op_t *ops, size_t n, size_t *size,
 }
 
 struct raising {
-    const char *dir;
+    struct wal_private *w;
     struct err_info *info;
     int rv;
 };
@@ -97,11 +97,16 @@ static void *raise_main(void *raising)
     struct raising *r = raising;
     struct identity *id = malloc(sizeof *id);
 
+    /* On a full disk, the new file needs a block of the reserve. */
+    if (pthread_mutex_trylock(&r->w->compaction.lock) == 0) {
+        (void)compact_space_take(r->w, 0, NULL);
+        pthread_mutex_unlock(&r->w->compaction.lock);
+    }
     r->rv = id == NULL ? err_set(r->info, ERR_NOMEM, "out of memory")
-                       : identity_read(r->dir, id, r->info);
+                       : identity_read(r->w->dir, id, r->info);
     if (r->rv == 0) {
         id->has_batches = true;
-        r->rv = identity_write(r->dir, id, r->info);
+        r->rv = identity_write(r->w->dir, id, r->info);
     }
     free(id);
     return NULL;
@@ -110,7 +115,7 @@ static void *raise_main(void *raising)
 /* In a thread, because the paths need more stack than a caller may have. */
 static int raise_identity(struct wal_private *w, struct err_info *info)
 {
-    struct raising r = {w->dir, info, 0};
+    struct raising r = {w, info, 0};
     pthread_t thread;
 
     if (!w->environment.threads) {
