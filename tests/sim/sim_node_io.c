@@ -190,17 +190,19 @@ static void io_fatal(void *ctx, const struct err_info *info)
     struct sim_node *n = ctx;
     /* A full disk ends a node only if it cannot continue: when a snapshot
      * that libraft has accepted cannot be adopted. */
-    bool explained = n->disk.frozen ||
-                     (info->code == ERR_NOSPACE && n->was_full &&
-                      strncmp(info->message, "installing", 10) == 0) ||
-                     n->disk.stats.n_errors_injected > n->errors_before ||
-                     (info->code == ERR_CORRUPT &&
-                      (n->corruption.path[0] != '\0' ||
-                       (n->sim->options.damages && n->was_damaged))) ||
-                     (info->code == ERR_NOTFOUND && n->sim->options.damages &&
-                      n->was_damaged &&
-                      strstr(info->message, "cannot open snapshot") != NULL) ||
-                     sim_data_loss_explains(n, info->message);
+    bool explained =
+        n->disk.frozen ||
+        (info->code == ERR_NOSPACE && n->was_full &&
+         strncmp(info->message, "installing", 10) == 0) ||
+        n->disk.stats.n_errors_injected > n->errors_before ||
+        (info->code == ERR_CORRUPT &&
+         (n->corruption.path[0] != '\0' ||
+          (n->sim->options.damages && n->was_damaged))) ||
+        (info->code == ERR_NOTFOUND && n->sim->options.damages &&
+         n->was_damaged &&
+         (strstr(info->message, "cannot open snapshot") != NULL ||
+          strstr(info->message, "cannot adopt the snapshot") != NULL)) ||
+        sim_data_loss_explains(n, info->message);
 
     if (sim_data_loss_explains(n, info->message)) {
         n->data_was_lost = true; /* the next start takes the leader's data */
