@@ -11,6 +11,7 @@
 #include "node/net/server_log.h"
 
 enum {
+    ACCEPTS_MAX = 128, /* in one iteration of the loop */
     HANDSHAKES_MAX = 64,
     OTHER_FILES = 192 /* nodes, HTTP, handshakes and the loop */
 };
@@ -253,11 +254,35 @@ static void accept_client(struct daemon *d, uv_stream_t *listener, SSL *ssl)
     }
 }
 
+/* libuv 1.44 accepts until no connection waits, so clients that reconnect at
+ * once could keep the loop from all other work. It keeps a connection that is
+ * not accepted, and leaves the next ones in the kernel. */
+static void accept_plain(struct daemon *d, void *listener)
+{
+    if (d->n_accepts++ < ACCEPTS_MAX) {
+        accept_client(d, listener, NULL);
+    }
+}
+
+/* Where no client waits, the accept fails without an effect. */
+void clients_resume_accepting(struct daemon *d)
+{
+    bool is_paused = d->n_accepts > ACCEPTS_MAX && d->is_accepting;
+
+    d->n_accepts = 0;
+    for (unsigned i = 0; is_paused && i < d->listener.n_sockets; i++) {
+        accept_plain(d, &d->listener.sockets[i]);
+    }
+    if (is_paused && d->has_unix_socket) {
+        accept_plain(d, &d->unix_socket);
+    }
+}
+
 static void incoming(void *daemon)
 {
     struct daemon *d = daemon;
 
-    accept_client(d, (uv_stream_t *)d->listener.ready, NULL);
+    accept_plain(d, d->listener.ready);
 }
 
 static void incoming_tls(void *daemon, SSL *ssl)
@@ -268,7 +293,7 @@ static void incoming_tls(void *daemon, SSL *ssl)
 static void incoming_unix(uv_stream_t *listener, int status)
 {
     if (status == 0) {
-        accept_client(listener->data, listener, NULL);
+        accept_plain(listener->data, listener);
     }
 }
 

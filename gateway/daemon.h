@@ -55,6 +55,7 @@ struct daemon {
     struct acceptor *acceptor; /* or NULL */
     uv_pipe_t unix_socket;
     bool has_unix_socket, is_accepting;
+    unsigned n_accepts; /* wanted in this iteration of the loop */
     struct list clients;
     uint64_t n_clients, max_clients, n_refused;
     uint64_t refusal_log_ms; /* no refusal is logged before this time */
@@ -114,6 +115,8 @@ struct client {
 
 /* Errors: as daemon_run. Call clients_stop_accepting in any case. */
 int clients_listen(struct daemon *d, struct err_info *info);
+/* Call in each iteration of the loop, which accepts a limited number. */
+void clients_resume_accepting(struct daemon *d);
 void clients_stop_accepting(struct daemon *d);
 void clients_close_all(struct daemon *d);
 /* Close the finished clients that have not closed their socket in time. */

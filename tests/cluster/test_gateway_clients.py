@@ -170,6 +170,15 @@ class Connections(Case):
         until(lambda: self.gateway.call('PUBLISH', 'news', 'b'))
         self.assertEqual((waiter.receive()[1], subscriber.receive()[2]), ('a', 'b'))
 
+    def test_clients_that_have_left_are_closed_during_a_crowd(self):
+        self.start('--max-clients', 800)
+        self.gateway.freeze()
+        for _ in range(900):
+            socket.create_connection((HOST, self.gateway.port), WAIT_S).close()
+        last = self.connect()
+        self.gateway.resume()
+        self.assertEqual(last.call('PING'), 'PONG')
+
     def test_stall_timeout_closes_only_stalled_clients(self):
         idle = self.start('--client-stall-timeout-ms', 300)
         idle.call('SETRANGE', 'large', MIB, 'x')
