@@ -37,7 +37,7 @@ Needs root, Go, `scripts/install-deps bench check` and `scripts/build`.
 `storage` runs only if it is named, and takes about 35 minutes; with --before, 50.
 So do `peer-faults` and `choices`, which ignore --before. Together they take about 25 minutes;
 with --rounds 2 --row-seconds 15, about 15.
-`breadth` also runs only if it is named. It takes about 7 minutes; with --before, twice as long.
+`breadth` also runs only if it is named. It takes about 5 minutes; with --before, twice as long.
 The other settings together take about 26 minutes; with --before, 38.
 """
 import argparse
