@@ -154,12 +154,16 @@ static void test_batches_full_disk_refuses_complete_batches(void **state)
     wal_t wal;
     (void)state;
     open_log(&wal, 0);
-    start_compaction(&wal); /* creates the reserve */
-    __atomic_store_n(&wal.compact_running, 0, __ATOMIC_RELAXED);
     small_disk_leave(&small, 0);
     assert_false(try_append(&m, &wal));
     assert_non_null(strstr(persist_errmsg(), "identity"));
     assert_false(has_new_identity());
+    small_disk_relieve(&small);
+    start_compaction(&wal); /* creates the reserve */
+    __atomic_store_n(&wal.compact_running, 0, __ATOMIC_RELAXED);
+    small_disk_leave(&small, 0);
+    assert_true(try_append(&m, &wal));
+    assert_true(has_new_identity());
     small_disk_relieve(&small);
     while (try_append(&m, &wal)) {
     }
