@@ -28,7 +28,6 @@ struct loading_port {
     uv_async_t stop;
     pthread_t thread;
     struct listener listener;
-    uv_pipe_t unix_socket;
     struct tls *tls; /* NULL: none */
     struct acceptor *acceptor;
     TAILQ_HEAD(, visitor) visitors; /* oldest first */
@@ -127,18 +126,9 @@ static void admit(struct loading_port *p, uv_tcp_t *listener, SSL *ssl)
     }
 }
 
-static void incoming(void *ctx)
+static void incoming(void *ctx, uv_tcp_t *socket)
 {
-    struct loading_port *p = ctx;
-
-    admit(p, p->listener.ready, NULL);
-}
-
-static void incoming_unix(uv_stream_t *listener, int status)
-{
-    if (status == 0) {
-        admit(listener->data, (uv_tcp_t *)listener, NULL);
-    }
+    admit(ctx, socket, NULL);
 }
 
 static void incoming_tls(void *ctx, SSL *ssl)
@@ -168,7 +158,7 @@ static int listen_tcp(struct loading_port *p, const struct launch *l,
 
     rc = rc != 0 ? rc
                  : listen_start(&p->listener, l->listen, "listen-client",
-                                has_tls ? NULL : incoming, info);
+                                !has_tls, info);
     o.tls = p->tls;
     return rc == 0 && has_tls
                ? acceptor_start(&p->listener, &o, &p->acceptor, info)
@@ -185,13 +175,8 @@ static int listen_all(struct loading_port *p, const struct launch *l,
     int rc = l->listen[0] != '\0' ? listen_tcp(p, l, info) : 0;
 
     return rc == 0 && path[0] != '\0'
-               ? listen_unix(&p->unix_socket, path, mode, incoming_unix, info)
+               ? listen_unix(&p->listener, path, mode, info)
                : rc;
-}
-
-static void listener_closed(void *ctx)
-{
-    (void)ctx;
 }
 
 static void close_handles(uv_async_t *stop)
@@ -202,8 +187,7 @@ static void close_handles(uv_async_t *stop)
         visitor_close(TAILQ_FIRST(&p->visitors));
     }
     acceptor_stop(p->acceptor);
-    listen_close(&p->listener, listener_closed);
-    uv_close((uv_handle_t *)&p->unix_socket, NULL);
+    listen_close(&p->listener, NULL);
     uv_close((uv_handle_t *)stop, NULL);
 }
 
@@ -233,9 +217,8 @@ struct loading_port *loading_port_open(const struct launch *l)
         release(p);
     } else {
         TAILQ_INIT(&p->visitors);
-        listen_init(&p->listener, &p->loop, p);
-        uv_pipe_init(&p->loop, &p->unix_socket, 0);
-        p->stop.data = p->unix_socket.data = p;
+        listen_init(&p->listener, &p->loop, incoming, p);
+        p->stop.data = p;
         if (listen_all(p, l, &info) == 0 &&
             pthread_create(&p->thread, NULL, run, &p->loop) == 0) {
             return p;

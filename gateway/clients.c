@@ -11,7 +11,6 @@
 #include "node/net/server_log.h"
 
 enum {
-    ACCEPTS_MAX = 128, /* in one iteration of the loop */
     HANDSHAKES_MAX = 64,
     OTHER_FILES = 192 /* nodes, HTTP, handshakes and the loop */
 };
@@ -214,7 +213,7 @@ static void count_refusal(struct daemon *d)
 
 /* Accept a client from the listener, or take ownership of ssl and its socket. A
  * client of the Unix socket gets a uv_tcp_t too, but no options of TCP. */
-static void accept_client(struct daemon *d, uv_stream_t *listener, SSL *ssl)
+static void accept_client(struct daemon *d, uv_tcp_t *listener, SSL *ssl)
 {
     static const char full[] = "-ERR max number of clients reached\r\n";
     struct client *c = calloc(1, sizeof *c);
@@ -232,11 +231,11 @@ static void accept_client(struct daemon *d, uv_stream_t *listener, SSL *ssl)
     stream->tcp.data = c;
     list_append(&d->clients, &c->link);
     d->n_clients++;
-    if (stream_accept(stream, (uv_tcp_t *)listener, ssl) != 0) {
+    if (stream_accept(stream, listener, ssl) != 0) {
         client_close(c);
         return;
     }
-    if (listener != (uv_stream_t *)&d->unix_socket) {
+    if (!listen_is_unix(&d->listener, listener)) {
         listen_tune(&stream->tcp, KEEPALIVE_S, 0);
         listen_peer_name(&stream->tcp, name);
         listen_own_name(&stream->tcp, own);
@@ -254,47 +253,14 @@ static void accept_client(struct daemon *d, uv_stream_t *listener, SSL *ssl)
     }
 }
 
-/* libuv 1.44 accepts until no connection waits, so clients that reconnect at
- * once could keep the loop from all other work. It keeps a connection that is
- * not accepted, and leaves the next ones in the kernel. */
-static void accept_plain(struct daemon *d, void *listener)
+static void incoming(void *daemon, uv_tcp_t *socket)
 {
-    if (d->n_accepts++ < ACCEPTS_MAX) {
-        accept_client(d, listener, NULL);
-    }
-}
-
-/* Where no client waits, the accept fails without an effect. */
-void clients_resume_accepting(struct daemon *d)
-{
-    bool is_paused = d->n_accepts > ACCEPTS_MAX && d->is_accepting;
-
-    d->n_accepts = 0;
-    for (unsigned i = 0; is_paused && i < d->listener.n_sockets; i++) {
-        accept_plain(d, &d->listener.sockets[i]);
-    }
-    if (is_paused && d->has_unix_socket) {
-        accept_plain(d, &d->unix_socket);
-    }
-}
-
-static void incoming(void *daemon)
-{
-    struct daemon *d = daemon;
-
-    accept_plain(d, d->listener.ready);
+    accept_client(daemon, socket, NULL);
 }
 
 static void incoming_tls(void *daemon, SSL *ssl)
 {
     accept_client(daemon, NULL, ssl);
-}
-
-static void incoming_unix(uv_stream_t *listener, int status)
-{
-    if (status == 0) {
-        accept_plain(listener->data, listener);
-    }
 }
 
 static int listen_tcp(struct daemon *d, struct err_info *info)
@@ -304,14 +270,14 @@ static int listen_tcp(struct daemon *d, struct err_info *info)
     int rc;
 
     if (o->tls_cert_file[0] == '\0') {
-        return listen_start(&d->listener, o->listen, "listen", incoming, info);
+        return listen_start(&d->listener, o->listen, "listen", true, info);
     }
     rc = tls_open(&(struct tls_files){.cert = o->tls_cert_file,
                                       .key = o->tls_key_file,
                                       .ca = o->tls_client_ca_file},
                   &d->tls, info);
     rc = rc != 0 ? rc
-                 : listen_start(&d->listener, o->listen, "listen", NULL, info);
+                 : listen_start(&d->listener, o->listen, "listen", false, info);
     return rc != 0
                ? rc
                : acceptor_start(&d->listener,
@@ -348,22 +314,13 @@ int clients_listen(struct daemon *d, struct err_info *info)
     int rc;
 
     limit_clients(d);
-    listen_init(&d->listener, &d->loop, d);
+    listen_init(&d->listener, &d->loop, incoming, d);
     d->is_accepting = true;
     rc = o->listen[0] != '\0' ? listen_tcp(d, info) : 0;
-    if (rc != 0 || o->unix_socket[0] == '\0') {
-        return rc;
-    }
-    uv_pipe_init(&d->loop, &d->unix_socket, 0);
-    d->unix_socket.data = d;
-    d->has_unix_socket = true;
-    return listen_unix(&d->unix_socket, o->unix_socket, o->unix_socket_mode,
-                       incoming_unix, info);
-}
-
-static void listener_closed(void *daemon)
-{
-    (void)daemon; /* nothing to free: the daemon is static */
+    return rc != 0 || o->unix_socket[0] == '\0'
+               ? rc
+               : listen_unix(&d->listener, o->unix_socket, o->unix_socket_mode,
+                             info);
 }
 
 void clients_stop_accepting(struct daemon *d)
@@ -373,8 +330,5 @@ void clients_stop_accepting(struct daemon *d)
     }
     d->is_accepting = false;
     acceptor_stop(d->acceptor);
-    listen_close(&d->listener, listener_closed);
-    if (d->has_unix_socket) {
-        uv_close((uv_handle_t *)&d->unix_socket, NULL); /* deletes the file */
-    }
+    listen_close(&d->listener, NULL);
 }

@@ -109,7 +109,6 @@ static void flush(uv_prepare_t *prepare)
     struct daemon *d = prepare->data;
     uint64_t run_ms = run_clock_loop_ms(&d->loop), due_ms;
 
-    clients_resume_accepting(d);
     if (d->n_clients > 0) {
         d->used_ms = run_ms;
     }

@@ -53,9 +53,7 @@ struct daemon {
     struct listener listener;
     struct tls *tls;           /* or NULL */
     struct acceptor *acceptor; /* or NULL */
-    uv_pipe_t unix_socket;
-    bool has_unix_socket, is_accepting;
-    unsigned n_accepts; /* wanted in this iteration of the loop */
+    bool is_accepting;
     struct list clients;
     uint64_t n_clients, max_clients, n_refused;
     uint64_t refusal_log_ms; /* no refusal is logged before this time */
@@ -115,8 +113,6 @@ struct client {
 
 /* Errors: as daemon_run. Call clients_stop_accepting in any case. */
 int clients_listen(struct daemon *d, struct err_info *info);
-/* Call in each iteration of the loop, which accepts a limited number. */
-void clients_resume_accepting(struct daemon *d);
 void clients_stop_accepting(struct daemon *d);
 void clients_close_all(struct daemon *d);
 /* Close the finished clients that have not closed their socket in time. */

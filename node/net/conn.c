@@ -98,7 +98,7 @@ static bool is_external(const struct server *s, const char *own)
 void conn_accept(struct server *s, uv_tcp_t *listener, SSL *ssl)
 {
     struct conn *c = calloc(1, sizeof *c);
-    bool is_tcp = listener != (uv_tcp_t *)&s->unix_socket;
+    bool is_tcp = !listen_is_unix(&s->listener, listener);
     /* A client of the Unix socket is local; as in Redis, it has port 0. */
     char name[LISTEN_NAME_MAX] = "127.0.0.1:0";
     char own[LISTEN_NAME_MAX] = "127.0.0.1:0", user[TLS_NAME_MAX];

@@ -88,7 +88,6 @@ struct server {
     struct server_options options;
     struct service *service;
     struct listener listener;
-    uv_pipe_t unix_socket;
     struct address external;   /* its port is empty if there is none */
     struct acceptor *acceptor; /* NULL: no TLS */
     uv_timer_t sweep;

@@ -268,7 +268,7 @@ int http_open(uv_loop_t *loop, const struct http_options *options,
         goto err_started;
     }
     uv_timer_init(loop, &h->timer);
-    listen_init(&h->bound, loop, h);
+    listen_init(&h->bound, loop, NULL, h);
     h->events.data = h->timer.data = h;
     h->n_handles = 3;
     set_polling(&h->events, true);
@@ -300,7 +300,7 @@ static void closed(uv_handle_t *handle)
 
 int http_listen(struct http *h, const char *address, struct err_info *info)
 {
-    int rc = listen_start(&h->bound, address, "listen-http", NULL, info);
+    int rc = listen_start(&h->bound, address, "listen-http", false, info);
 
     if (rc != 0) {
         return rc;

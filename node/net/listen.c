@@ -1,5 +1,6 @@
 #include "node/net/listen.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -14,7 +15,12 @@
 #include "node/wire/address.h"
 #include "util/number.h"
 
-enum { LISTEN_BACKLOG = 1024, SHORT_BACKLOG = 32, UNIX_BACKLOG = 4096 };
+enum {
+    LISTEN_BACKLOG = 1024,
+    SHORT_BACKLOG = 32,
+    UNIX_BACKLOG = 4096,
+    ACCEPTS_MAX = 128 /* in one iteration of the loop */
+};
 
 static int refuse(struct err_info *info, const char *label, const char *address,
                   int uv_code)
@@ -42,15 +48,17 @@ static int refuse(struct err_info *info, const char *label, const char *address,
                    address, uv_strerror(uv_code), advice);
 }
 
-void listen_init(struct listener *l, uv_loop_t *loop, void *ctx)
+void listen_init(struct listener *l, uv_loop_t *loop,
+                 listen_incoming_cb incoming, void *ctx)
 {
     memset(l, 0, sizeof *l);
+    l->incoming = incoming;
     l->ctx = ctx;
-    /* There is always a handle, whose close callback ends the listener. */
     uv_tcp_init(loop, &l->sockets[0]);
-    l->sockets[0].data = l;
+    uv_pipe_init(loop, &l->unix_socket, 0);
+    uv_check_init(loop, &l->resume);
+    l->sockets[0].data = l->unix_socket.data = l->resume.data = l;
     l->n_sockets = 1;
-    l->ready = &l->sockets[0];
 }
 
 int listen_fd(const struct listener *l, unsigned i)
@@ -60,18 +68,44 @@ int listen_fd(const struct listener *l, unsigned i)
     return uv_fileno((const uv_handle_t *)&l->sockets[i], &fd) == 0 ? fd : -1;
 }
 
+static void resume(uv_check_t *check)
+{
+    struct listener *l = check->data;
+
+    uv_check_stop(check);
+    l->n_accepts = 0;
+    while (!l->is_held && l->n_paused > 0) {
+        l->incoming(l->ctx, (uv_tcp_t *)l->paused[--l->n_paused]);
+    }
+}
+
+/* libuv 1.44 calls this until no connection waits. It keeps a connection that
+ * is not accepted, and leaves the next ones in the kernel. */
 static void connected(uv_stream_t *socket, int status)
 {
     struct listener *l = socket->data;
 
-    if (status == 0) {
-        l->ready = (uv_tcp_t *)socket;
-        l->incoming(l->ctx);
+    if (status != 0) {
+        return;
+    }
+    uv_check_start(&l->resume, resume);
+    if (l->is_held || l->n_accepts++ >= ACCEPTS_MAX) {
+        assert(l->n_paused <= LISTEN_SOCKETS_MAX);
+        l->paused[l->n_paused++] = socket;
+    } else {
+        l->incoming(l->ctx, (uv_tcp_t *)socket);
     }
 }
 
+void listen_set_held(struct listener *l, bool is_held)
+{
+    l->is_held = is_held;
+    resume(&l->resume);
+}
+
 /* Returns a code of libuv. If the address cannot be bound, l is unchanged. */
-static int add_socket(struct listener *l, const union lookup_address *address)
+static int add_socket(struct listener *l, const union lookup_address *address,
+                      bool accepts)
 {
     static const int on = 1, off = 0;
     int fd = socket(address->any.sa_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
@@ -101,13 +135,12 @@ static int add_socket(struct listener *l, const union lookup_address *address)
         close(fd);
         return rc;
     }
-    return l->incoming != NULL
-               ? uv_listen((uv_stream_t *)tcp, LISTEN_BACKLOG, connected)
-               : 0;
+    return accepts ? uv_listen((uv_stream_t *)tcp, LISTEN_BACKLOG, connected)
+                   : 0;
 }
 
 int listen_start(struct listener *l, const char *address, const char *label,
-                 void (*incoming)(void *ctx), struct err_info *info)
+                 bool accepts, struct err_info *info)
 {
     struct lookup_result found;
     struct address parsed;
@@ -124,10 +157,9 @@ int listen_start(struct listener *l, const char *address, const char *label,
         return err_set(info, ERR_NOTFOUND, "--%s: cannot resolve %s: %s", label,
                        address, gai_strerror(found.error));
     }
-    l->incoming = incoming;
     for (unsigned i = 0; i < found.n_addresses; i++) {
         lookup_set_port(&found.addresses[i], (unsigned)atoi(parsed.port));
-        rc = add_socket(l, &found.addresses[i]);
+        rc = add_socket(l, &found.addresses[i], accepts);
         listens |= rc == 0;
         /* A link-local address without an interface is UV_EINVAL. */
         if (rc != 0 && rc != UV_EADDRNOTAVAIL && rc != UV_EAFNOSUPPORT &&
@@ -158,9 +190,10 @@ static void delete_stale_socket(const struct sockaddr_un *address)
     (void)close(fd);
 }
 
-int listen_unix(uv_pipe_t *pipe, const char *path, const char *mode,
-                uv_connection_cb incoming, struct err_info *info)
+int listen_unix(struct listener *l, const char *path, const char *mode,
+                struct err_info *info)
 {
+    uv_pipe_t *pipe = &l->unix_socket;
     struct sockaddr_un address = {.sun_family = AF_UNIX};
     unsigned long bits = strtoul(mode, NULL, 8);
     int rc;
@@ -181,7 +214,7 @@ int listen_unix(uv_pipe_t *pipe, const char *path, const char *mode,
     if (rc == 0 && mode[0] != '\0' && chmod(path, (mode_t)bits) != 0) {
         rc = -errno;
     }
-    rc = rc != 0 ? rc : uv_listen((uv_stream_t *)pipe, UNIX_BACKLOG, incoming);
+    rc = rc != 0 ? rc : uv_listen((uv_stream_t *)pipe, UNIX_BACKLOG, connected);
     /* libuv reports a missing directory as UV_EACCES. */
     return rc != 0 ? err_set(info, ERR_IO, "cannot listen on %s: %s%s", path,
                              uv_strerror(rc),
@@ -189,11 +222,16 @@ int listen_unix(uv_pipe_t *pipe, const char *path, const char *mode,
                    : 0;
 }
 
-static void socket_closed(uv_handle_t *socket)
+bool listen_is_unix(const struct listener *l, const uv_tcp_t *socket)
 {
-    struct listener *l = socket->data;
+    return socket == (const uv_tcp_t *)&l->unix_socket;
+}
 
-    if (--l->n_sockets == 0) {
+static void handle_closed(uv_handle_t *handle)
+{
+    struct listener *l = handle->data;
+
+    if (--l->n_handles == 0 && l->closed != NULL) {
         l->closed(l->ctx);
     }
 }
@@ -201,9 +239,13 @@ static void socket_closed(uv_handle_t *socket)
 void listen_close(struct listener *l, void (*closed)(void *ctx))
 {
     l->closed = closed;
+    l->n_paused = 0; /* libuv closes their connections */
+    l->n_handles = l->n_sockets + 2;
     for (unsigned i = 0; i < l->n_sockets; i++) {
-        uv_close((uv_handle_t *)&l->sockets[i], socket_closed);
+        uv_close((uv_handle_t *)&l->sockets[i], handle_closed);
     }
+    uv_close((uv_handle_t *)&l->unix_socket, handle_closed);
+    uv_close((uv_handle_t *)&l->resume, handle_closed);
 }
 
 void listen_set_short_backlog(struct listener *l, bool is_short)

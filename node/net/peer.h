@@ -195,7 +195,8 @@ void peer_out_flush(struct peer_out *o);
 uint32_t peer_out_packet_bytes(const struct peer_out *o);
 
 /* peer_in.c */
-void peer_in_accept(struct transport *t, SSL *ssl); /* see stream_accept */
+/* See stream_accept. */
+void peer_in_accept(struct transport *t, uv_tcp_t *socket, SSL *ssl);
 void peer_in_close(struct peer_in *in);
 
 #endif

@@ -342,7 +342,7 @@ static void read_done(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
 
 /* If too many connections have sent no hello, close the oldest: a node sends it
  * at once. */
-void peer_in_accept(struct transport *t, SSL *ssl)
+void peer_in_accept(struct transport *t, uv_tcp_t *socket, SSL *ssl)
 {
     struct peer_in *in = calloc(1, sizeof *in);
 
@@ -362,7 +362,7 @@ void peer_in_accept(struct transport *t, SSL *ssl)
     if (t->n_pending > PEER_PENDING_MAX) {
         peer_in_close(LIST_ITEM(t->pending.first, struct peer_in, link));
     }
-    if (stream_accept(&in->stream, t->listener.ready, ssl) != 0 ||
+    if (stream_accept(&in->stream, socket, ssl) != 0 ||
         stream_read_start(&in->stream, read_alloc, read_done) != 0) {
         peer_in_close(in);
     }

@@ -30,27 +30,9 @@ static void listener_closed(void *ctx)
     server_handle_closed(ctx);
 }
 
-/* libuv keeps a connection that is not accepted, and leaves the next ones in
- * the kernel. */
-static void accept_plain(struct server *s, uv_tcp_t *listener)
+static void incoming(void *ctx, uv_tcp_t *socket)
 {
-    if (!s->options.is_held) {
-        conn_accept(s, listener, NULL);
-    }
-}
-
-static void incoming(void *ctx)
-{
-    struct server *s = ctx;
-
-    accept_plain(s, s->listener.ready);
-}
-
-static void incoming_unix(uv_stream_t *listener, int status)
-{
-    if (status == 0) {
-        accept_plain(listener->data, (uv_tcp_t *)listener);
-    }
+    conn_accept(ctx, socket, NULL);
 }
 
 static void incoming_tls(void *ctx, SSL *ssl)
@@ -90,28 +72,28 @@ static void drop_addresses(struct server_options *o)
 static int start_listening(struct server *s, struct err_info *info)
 {
     const struct server_options *o = &s->options;
-    void (*accept)(void *ctx) = o->tls == NULL ? incoming : NULL;
+    bool is_plain = o->tls == NULL;
     int rc = is_set(o->listen_address)
                  ? listen_start(&s->listener, o->listen_address,
-                                "listen-client", accept, info)
+                                "listen-client", is_plain, info)
                  : 0;
 
     if (rc == 0 && is_set(o->unix_socket)) {
-        rc = listen_unix(&s->unix_socket, o->unix_socket, o->unix_socket_mode,
-                         incoming_unix, info);
+        rc = listen_unix(&s->listener, o->unix_socket, o->unix_socket_mode,
+                         info);
     }
     if (rc == 0 && o->external_address != NULL &&
         address_parse(o->external_address, &s->external, NULL) == 0) {
         rc = listen_start(&s->listener, o->external_address, "listen-external",
-                          accept, info);
+                          is_plain, info);
     }
     if (rc == 0 && is_set(o->sentinel_address)) {
         rc = listen_start(&s->listener, o->sentinel_address, "listen-sentinel",
-                          accept, info);
+                          is_plain, info);
     }
     if (rc == 0 && is_set(o->external_sentinel_address)) {
         rc = listen_start(&s->listener, o->external_sentinel_address,
-                          "listen-external-sentinel", accept, info);
+                          "listen-external-sentinel", is_plain, info);
     }
     return rc == 0 && o->tls != NULL ? start_acceptor(s, info) : rc;
 }
@@ -213,7 +195,8 @@ int server_open(uv_loop_t *loop, const struct server_options *options,
     LIST_INIT(&s->paused);
     TAILQ_INIT(&s->anonymous);
     TAILQ_INIT(&s->resets);
-    listen_init(&s->listener, loop, s);
+    listen_init(&s->listener, loop, incoming, s);
+    listen_set_held(&s->listener, options->is_held);
     uv_timer_init(loop, &s->sweep);
     s->sweep.data = s;
     TAILQ_INIT(&s->uploads);
@@ -222,9 +205,7 @@ int server_open(uv_loop_t *loop, const struct server_options *options,
     s->grant.data = s;
     ring_batch_init(&s->batch, loop, options->uses_io_uring, conn_batch_owner);
     s->batch.check.data = s;
-    uv_pipe_init(loop, &s->unix_socket, 0);
-    s->unix_socket.data = s;
-    s->n_handles = 5;
+    s->n_handles = 4;
     rc = start_listening(s, info);
     drop_addresses(&s->options);
     if (rc != 0) {
@@ -236,17 +217,12 @@ int server_open(uv_loop_t *loop, const struct server_options *options,
     return 0;
 }
 
-/* Where no client waits, the accept fails without an effect. */
 void server_release(struct server *s)
 {
-    s->options.is_held = false;
     if (s->acceptor != NULL) {
         acceptor_release(s->acceptor);
     }
-    for (unsigned i = 0; i < s->listener.n_sockets; i++) {
-        accept_plain(s, &s->listener.sockets[i]);
-    }
-    accept_plain(s, (uv_tcp_t *)&s->unix_socket);
+    listen_set_held(&s->listener, false);
 }
 
 /* Write the output of the next connections that have some. */
@@ -297,7 +273,6 @@ void server_stop_accepting(struct server *s)
         s->stopped_accepting = true;
         acceptor_stop(s->acceptor);
         listen_close(&s->listener, listener_closed);
-        uv_close((uv_handle_t *)&s->unix_socket, own_handle_closed);
     }
 }
 
@@ -341,10 +316,7 @@ const char *server_io_uring(const struct server *s)
 
 void server_configure(struct server *s, const struct server_options *options)
 {
-    bool is_held = s->options.is_held;
-
     s->options = *options;
-    s->options.is_held = is_held;
     drop_addresses(&s->options);
 }
 

@@ -51,14 +51,14 @@ static void listener_closed(void *ctx)
     transport_handle_closed(ctx);
 }
 
-static void incoming(void *ctx)
+static void incoming(void *ctx, uv_tcp_t *socket)
 {
-    peer_in_accept(ctx, NULL);
+    peer_in_accept(ctx, socket, NULL);
 }
 
 static void incoming_tls(void *ctx, SSL *ssl)
 {
-    peer_in_accept(ctx, ssl);
+    peer_in_accept(ctx, NULL, ssl);
 }
 
 static int start_acceptor(struct transport *t, struct err_info *info)
@@ -104,7 +104,7 @@ int transport_open(uv_loop_t *loop, const struct transport_options *options,
     t->events = *events;
     t->silence_ms = options->silence_ms;
     t->random = options->random_seed;
-    listen_init(&t->listener, loop, t);
+    listen_init(&t->listener, loop, incoming, t);
     uv_timer_init(loop, &t->pending_check);
     t->pending_check.data = t;
     t->n_handles = 2;
@@ -113,7 +113,7 @@ int transport_open(uv_loop_t *loop, const struct transport_options *options,
         return 0;
     }
     rc = listen_start(&t->listener, options->listen_address, "listen-peer",
-                      t->tls == NULL ? incoming : NULL, info);
+                      t->tls == NULL, info);
     if (rc == 0 && t->tls != NULL) {
         rc = start_acceptor(t, info);
     } else if (rc == 0 && options->protected_mode &&

@@ -51,7 +51,8 @@ static void listen_somewhere(uv_loop_t *loop, uv_tcp_t *peer, char *address,
 static void accept_peer(uv_stream_t *listener, int status)
 {
     assert_int_equal(status, 0);
-    peer_in_accept(((struct listener *)listener->data)->ctx, NULL);
+    peer_in_accept(((struct listener *)listener->data)->ctx,
+                   (uv_tcp_t *)listener, NULL);
 }
 
 static void test_transport_attempt_after_slow_start_has_full_time(void **state)
@@ -67,7 +68,7 @@ static void test_transport_attempt_after_slow_start_has_full_time(void **state)
     listen_somewhere(&loop, &peer, address, sizeof address);
     t->loop = &loop;
     t->n_handles = 2;
-    listen_init(&t->listener, &loop, t);
+    listen_init(&t->listener, &loop, NULL, t);
     uv_timer_init(&loop, &t->pending_check);
     t->pending_check.data = t;
     skipped_s += 10; /* in which the node opens its log */
@@ -139,7 +140,7 @@ static void open_side(uv_loop_t *loop, struct side *s, uint64_t id,
     s->t->n_handles = 2;
     uv_timer_init(loop, &s->t->pending_check);
     s->t->pending_check.data = s->t;
-    listen_init(&s->t->listener, loop, s->t);
+    listen_init(&s->t->listener, loop, NULL, s->t);
     assert_int_equal(uv_ip4_addr("127.0.0.1", 0, &in), 0);
     assert_int_equal(
         uv_tcp_bind(s->t->listener.sockets, (struct sockaddr *)&in, 0), 0);
