@@ -9,9 +9,12 @@
 
 #include "node/net/run_clock.h"
 #include "node/net/server_log.h"
+#include "node/wire/link_frame.h"
 
 enum {
     HANDSHAKES_MAX = 64,
+    LOSSES_MIN = 64, /* in one period, for a short backlog */
+    LOSSES_PERIOD_MS = 1000,
     OTHER_FILES = 192 /* nodes, HTTP, handshakes and the loop */
 };
 
@@ -50,6 +53,28 @@ static void read_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *buf)
                        reads_in_batch(c) ? 0 : sizeof c->daemon->scratch);
 }
 
+/* While many clients time out, only a few connections may wait. Otherwise a
+ * busy gateway would accept only clients that are about to give up, and their
+ * retries would keep it busy. */
+static void count_loss(const struct client *c)
+{
+    struct daemon *d = c->daemon;
+    uint64_t now_ms = run_clock_loop_ms(&d->loop), quiet_ms;
+
+    if (!caller_awaits_reply(c->caller) ||
+        !listen_quiet_before_end(&c->outlet.stream.tcp, &quiet_ms) ||
+        quiet_ms < LINK_PATIENCE_MS) {
+        return;
+    }
+    if (now_ms >= d->losses_ms) {
+        d->losses_ms = now_ms + LOSSES_PERIOD_MS;
+        d->n_losses = 0;
+    }
+    if (++d->n_losses >= LOSSES_MIN) {
+        d->losing_until_ms = now_ms + LOSSES_PERIOD_MS;
+    }
+}
+
 static void received(void *client, const void *data, ssize_t n)
 {
     struct client *c = client;
@@ -60,6 +85,7 @@ static void received(void *client, const void *data, ssize_t n)
     if (n > 0 && c->caller != NULL) {
         caller_input(c->caller, (struct bytes){data, (size_t)n});
     } else if (n < 0 && c->caller != NULL) {
+        count_loss(c);
         c->has_eof = true;
         c->is_broken |= n != UV_EOF;
         caller_end_input(c->caller);
@@ -187,6 +213,10 @@ void clients_timer(struct daemon *d)
             client_close(c);
         }
         c = next;
+    }
+    if (d->is_accepting) {
+        listen_set_short_backlog(&d->listener, run_clock_loop_ms(&d->loop) <
+                                                   d->losing_until_ms);
     }
 }
 

@@ -57,6 +57,9 @@ struct daemon {
     struct list clients;
     uint64_t n_clients, max_clients, n_refused;
     uint64_t refusal_log_ms; /* no refusal is logged before this time */
+    /* Clients that have timed out in the period that ends at losses_ms. */
+    uint64_t n_losses, losses_ms;
+    uint64_t losing_until_ms; /* the backlog is short before this time */
     struct ring_batch batch;
     /* uplink.c */
     struct tls *node_tls; /* or NULL */
@@ -115,7 +118,8 @@ struct client {
 int clients_listen(struct daemon *d, struct err_info *info);
 void clients_stop_accepting(struct daemon *d);
 void clients_close_all(struct daemon *d);
-/* Close the finished clients that have not closed their socket in time. */
+/* Close the finished clients that have not closed their socket in time, and
+ * choose the backlog. */
 void clients_timer(struct daemon *d);
 /* For gateway_io. */
 void clients_serve(void *client);

@@ -102,6 +102,12 @@ bool caller_is_evicted(const struct caller *c)
     return c->ending.gateway == ENDING_EVICTED;
 }
 
+bool caller_awaits_reply(const struct caller *c)
+{
+    return caller_first(c) != NULL ? !caller_first(c)->is_blocking
+                                   : buffer_size(&c->input.buffer) > 0;
+}
+
 bool caller_is_finished(const struct caller *c)
 {
     return caller_has_ended(c);

@@ -103,6 +103,8 @@ void caller_end_input(struct caller *c);
  * later write. The requests that have arrived still run. */
 void caller_break(struct caller *c);
 bool caller_wants_input(const struct caller *c);
+/* Whether it has an unanswered request, other than a blocking command. */
+bool caller_awaits_reply(const struct caller *c);
 /* The bytes to send to a client. The owner consumes them, and then calls
  * caller_consumed. */
 struct buffer *caller_output(struct caller *c);

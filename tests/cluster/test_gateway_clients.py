@@ -5,9 +5,11 @@ Arguments: concordctl, concordkv. The gateway is in the folder of concordkv."""
 import contextlib
 import itertools
 import re
+import select
 import socket
 import ssl
 import subprocess
+import time
 import unittest
 from pathlib import Path
 
@@ -178,6 +180,30 @@ class Connections(Case):
         last = self.connect()
         self.gateway.resume()
         self.assertEqual(last.call('PING'), 'PONG')
+
+    def test_backlog_is_short_while_many_clients_time_out(self):
+        def connect_while_frozen(stack):
+            """Return the connections that the kernel has completed, of 100."""
+            self.gateway.freeze()
+            stack.callback(self.gateway.resume)
+            clients = [stack.enter_context(socket.socket()) for _ in range(100)]
+            for client in clients:
+                client.setblocking(False)
+                client.connect_ex((HOST, self.gateway.port))
+            time.sleep(0.1)
+            return select.select([], clients, [], 0)[1]
+
+        def n_waiting(after_timeouts):
+            with contextlib.ExitStack() as stack:
+                for client in connect_while_frozen(stack) if after_timeouts else ():
+                    client.sendall(b'SET k v\r\n')
+                time.sleep(0.7)
+            time.sleep(0.2)
+            with contextlib.ExitStack() as stack:
+                return len(connect_while_frozen(stack))
+        self.start()
+        until(lambda: n_waiting(True) < 50)
+        until(lambda: n_waiting(False) == 100)
 
     def test_stall_timeout_closes_only_stalled_clients(self):
         idle = self.start('--client-stall-timeout-ms', 300)
