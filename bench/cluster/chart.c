@@ -62,6 +62,7 @@ struct chart {
     bool has_recoveries;
     bool has_letters; /* instead of labels */
     int label_width, label_height;
+    unsigned worst; /* the fault with the longest wait */
 };
 
 static const struct {
@@ -134,16 +135,16 @@ static char letter_of(const struct chart *c, unsigned fault)
     return letters[2 * i + fault_has_missed(f)];
 }
 
-static const char *outage_of(const struct chart *c, unsigned fault,
-                             char out[LABEL_MAX])
+static const char *wait_of(const struct chart *c, unsigned fault,
+                           char out[LABEL_MAX])
 {
-    uint64_t ns = report_outages(c->report)->outage[fault];
+    uint64_t ns = c->report->wait_ns[fault];
     (void)snprintf(out, LABEL_MAX, "%.*f ms", ns < 10 * NS_PER_MS,
                    (double)ns / 1e6);
     return out;
 }
 
-/* The lines of a fault's label: its name, the outage, and the time of the
+/* The lines of a fault's label: its name, the longest wait, and the time of the
  * recovery if that is shown. */
 struct label {
     char lines[LABEL_LINES_MAX][LABEL_MAX];
@@ -162,8 +163,8 @@ static struct label label_of(const struct chart *c, unsigned fault)
     bool is_long = ns >= NS_PER_S;
     (void)snprintf(l.lines[0], LABEL_MAX, "%s",
                    text_of(faults_at(fault), text));
-    (void)snprintf(l.lines[1], LABEL_MAX, "outage %.32s",
-                   outage_of(c, fault, text));
+    (void)snprintf(l.lines[1], LABEL_MAX, "wait %.32s",
+                   wait_of(c, fault, text));
     if (!report_shows_recovery(c->report, fault)) {
         l.lines[2][0] = '\0';
     } else if (ns == NEVER) {
@@ -561,28 +562,27 @@ static void draw_start(int height, FILE *out)
 
 static void draw_titles(const struct chart *c, int *y, FILE *out)
 {
-    char name[LABEL_MAX], outage[LABEL_MAX];
+    char name[LABEL_MAX], wait[LABEL_MAX];
     const struct report *r = c->report;
     (void)fprintf(out,
                   "<g font-size=\"18\" font-weight=\"bold\"><text x=\"%d\" "
                   "y=\"%d\">%s</text>\n",
                   LEFT, *y += TITLE_HEIGHT, report_verdict(r));
     if (faults_count() > 0) {
-        unsigned worst = report_worst_fault(r);
         (void)fprintf(out,
-                      "<text x=\"%d\" y=\"%d\">Longest outage: %s (%s)</text>",
-                      LEFT, *y += TITLE_HEIGHT, outage_of(c, worst, outage),
-                      text_of(faults_at(worst), name));
+                      "<text x=\"%d\" y=\"%d\">Longest wait: %s (%s)</text>",
+                      LEFT, *y += TITLE_HEIGHT, wait_of(c, c->worst, wait),
+                      text_of(faults_at(c->worst), name));
     }
     (void)fputs("</g>\n", out);
 }
 
-/* The title is enough if its outage is also the longest stop. */
-static void draw_stop(const struct report *r, int *y, FILE *out)
+/* The title is enough if no stop was longer than its wait. */
+static void draw_stop(const struct chart *c, int *y, FILE *out)
 {
+    const struct report *r = c->report;
     const struct report_gaps *g = report_outages(r);
-    if (g->stop_ns >
-        (faults_count() > 0 ? g->outage[report_worst_fault(r)] : 0)) {
+    if (g->stop_ns > r->wait_ns[c->worst]) {
         (void)fprintf(out,
                       "<text x=\"%d\" y=\"%d\">Longest stop of the run: %.1f "
                       "ms, at %.1f s</text>\n",
@@ -594,12 +594,12 @@ static void draw_stop(const struct report *r, int *y, FILE *out)
 /* Explain a letter, if a fault has it. */
 static void draw_key(const struct chart *c, char letter, int *y, FILE *out)
 {
-    const uint64_t *outages = report_outages(c->report)->outage;
-    char name[LABEL_MAX], outage[LABEL_MAX];
+    const uint64_t *waits = c->report->wait_ns;
+    char name[LABEL_MAX], wait[LABEL_MAX];
     unsigned n = 0, worst = 0;
     for (unsigned i = 0; i < faults_count(); i++) {
         if (letter_of(c, i) == letter &&
-            (n++ == 0 || outages[i] > outages[worst])) {
+            (n++ == 0 || waits[i] > waits[worst])) {
             worst = i;
         }
     }
@@ -609,8 +609,8 @@ static void draw_key(const struct chart *c, char letter, int *y, FILE *out)
                       "%s</tspan>, %u %s %s</text>\n",
                       LEFT, *y += LEGEND_HEIGHT, letter,
                       text_of(faults_at(worst), name), n,
-                      n > 1 ? "times, longest outage" : "time, outage",
-                      outage_of(c, worst, outage));
+                      n > 1 ? "times, longest wait" : "time, wait",
+                      wait_of(c, worst, wait));
     }
 }
 
@@ -664,10 +664,9 @@ static void draw_legend(const struct chart *c, int *y, FILE *out)
     }
     if (faults_count() > 0) {
         begin_legend("fault", *y += LEGEND_HEIGHT, out);
-        (void)fprintf(out,
-                      "One node is away or impaired. Outage: the time in which "
-                      "no %s succeeds</text>\n",
-                      c->report->has_writes ? "write" : "read");
+        (void)fputs("One node is away or impaired. Wait: the longest that a "
+                    "client waits for success</text>\n",
+                    out);
     }
     if (c->report->storage->n_snapshots > 0) {
         begin_legend("snapshot", *y += LEGEND_HEIGHT, out);
@@ -730,7 +729,7 @@ static char *make_body(const struct chart *c, int *height)
     }
     *height = 0;
     draw_titles(c, height, out);
-    draw_stop(c->report, height, out);
+    draw_stop(c, height, out);
     draw_results(c->report, height, out);
     for (const char *at = letters; c->has_letters && *at != '\0'; at++) {
         draw_key(c, *at, height, out);
@@ -753,6 +752,9 @@ void report_draw(const struct report *r, const struct history *h, FILE *out)
     c.log_max_mib = round_up((double)storage_log_peak(r->storage) / (1 << 20));
     c.bottom = c.log_max_mib > 0 ? LOG_TOP + (int)r->storage->n_nodes * LOG_STEP
                                  : LATENCY_BOTTOM;
+    for (unsigned i = 1; i < faults_count(); i++) {
+        c.worst = r->wait_ns[i] > r->wait_ns[c.worst] ? i : c.worst;
+    }
     make_rows(&c, h);
     measure_labels(&c);
     int height;

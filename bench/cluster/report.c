@@ -208,7 +208,17 @@ static void find_recoveries(struct report *r, const struct history *h)
     }
 }
 
-/* current is the last fault that began before the request ended. */
+/* In the next two functions, current is the last fault that began before the
+ * request ended. */
+static void add_wait(struct report *r, const struct op *op, int current)
+{
+    if (current >= 0 &&
+        op->end < faults_at((unsigned)current)->ended + around_ns) {
+        r->wait_ns[current] =
+            number_max(r->wait_ns[current], op_latency_ns(op));
+    }
+}
+
 static bool is_refused(const struct op *op, int current)
 {
     const struct fault *f = current >= 0 ? faults_at((unsigned)current) : NULL;
@@ -243,6 +253,7 @@ void report_compute(struct report *r, const struct history *h)
         if (op->outcome == OUTCOME_OK) {
             add_latency(&r->all, op);
             add_latency(&r->kinds[op->kind], op);
+            add_wait(r, op, current);
             if (op_is_write(op)) {
                 close_gap(&r->writes, &last_write, current, op->end);
             } else {
@@ -257,6 +268,9 @@ void report_compute(struct report *r, const struct history *h)
     }
     if (has_reads) {
         close_gap(&r->reads, &last_read, current, r->end);
+    }
+    for (unsigned i = 0; i < faults_count(); i++) {
+        r->wait_ns[i] = number_max(r->wait_ns[i], report_outages(r)->outage[i]);
     }
     find_recoveries(r, h);
     report_compute_storage(r, h);

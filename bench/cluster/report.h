@@ -80,6 +80,9 @@ struct report {
     double wanted_rate; /* --rate; 0: none */
     /* Before the first fault, and at most wanted_rate; 0: unknown. */
     double healthy_rate;
+    /* Of each fault: the longest latency during or just after it. Requests
+     * that fail at once hide a wait, so it is at least the outage. */
+    uint64_t wait_ns[FAULTS_MAX];
     uint64_t recovery_ns[FAULTS_MAX]; /* of each fault; see recovery.h */
     uint64_t backlog_ns;              /* the longest that a request was late */
     char verdict[REPORT_TEXT_MAX];    /* of the checker; "": not checked */

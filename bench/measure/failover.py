@@ -42,6 +42,11 @@ def prepare_containers() -> bool:
     return True
 
 
+def longest_wait_ms(fault: dict[str, dict[str, float]]) -> float:
+    """Of a fault in report.json. Its label in the chart has the same number."""
+    return max(fault['during']['max_ms'], fault['after']['max_ms'], fault['write_outage_ms']['max'])
+
+
 def run_bench(programs: Path, folder: str, *options: str) -> list[tuple[str, Sample]]:
     """Return each fault with its sample. Exit unless the history is linearizable."""
     done = subprocess.run([programs / 'concordkv-bench', '--json', '--hold', '1s', '--seed', '1',
@@ -49,7 +54,7 @@ def run_bench(programs: Path, folder: str, *options: str) -> list[tuple[str, Sam
     if done.returncode != 0:
         sys.exit(f'concordkv-bench {" ".join(options)} exited with {done.returncode}: '
                  f'{done.stdout.decode()[-1000:]}')
-    return [(f['fault'], {'max': round(max(f['during']['max_ms'], f['after']['max_ms'])),
+    return [(f['fault'], {'max': round(longest_wait_ms(f)),
                           'failed': f['outcomes']['error'] + f['outcomes']['unknown']})
             for f in json.loads(done.stdout)['faults']]
 

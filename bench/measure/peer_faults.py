@@ -9,7 +9,8 @@ A round has each fault once. A row gets --times rounds, but begins none after --
 If a peer does not recover with its shortest timeout, that is a result: the row says `unstable`.
 
 The row of compose is one run of concordkv-bench with the same load and few keys. Its chart is that
-of the README."""
+of the README. The run continues after the last fault, until the nodes have released the log that
+they retain for 30 s."""
 import argparse
 import contextlib
 import shutil
@@ -35,7 +36,8 @@ FAULTS = {'kill': 'killed', 'terminate': 'shut down', 'pause': 'frozen', 'partit
           'none': 'no fault'}
 STORES: dict[str, type[Store]] = {'three': ConcordKV, 'sentinel': Redis, 'etcd': Etcd}
 HOLD_S, MARGIN_S, UNSTABLE = 1, 0.3, 'unstable'
-COMPOSE_KEYS = 1000
+COMPOSE_KEYS, COMPOSE_S = 1000, 65
+COMPOSE_FAULTS = 'kill@3s', 'pause@9s', 'partition@15s', 'terminate@21s'
 COMPOSE, CHART = f'ConcordKV in compose, {COMPOSE_KEYS:,} keys', 'failover.svg'
 
 
@@ -57,8 +59,9 @@ def measure_compose(args: argparse.Namespace, results: Results) -> None:
             f'--keys={COMPOSE_KEYS}', '--value-bytes=340',
             f'--connections={fault_clients.N_CLIENTS}',
             f'--rate={fault_clients.N_CLIENTS / fault_clients.PERIOD_S:.0f}',
-            *(f'--fault={fault}' for fault in FAULTS))
+            f'--duration={COMPOSE_S}s', *(f'--fault={fault}' for fault in COMPOSE_FAULTS))
         shutil.copy(f'{folder}/chart.svg', results.file.with_name(CHART))
+    results.rows.pop(COMPOSE, None)
     for fault, sample in found:  # a history with a lost write is not linearizable
         results.replace(COMPOSE, fault, {**sample, 'ms': sample['max'], 'lost': 0})
 
@@ -176,16 +179,18 @@ def cell(r: Results, row: str, fault: str) -> str:
 def tables(r: Results) -> str:
     return table((f'{size(r)}: ms / failed / lost', *FAULTS.values(), 'rounds'),
                  [(title_of(r, row), *(cell(r, row, fault) for fault in FAULTS),
-                   len(r.rounds(row, 'ms', 'none'))) for row in rows(r)])
+                   len(r.rounds(row, 'ms', 'partition'))) for row in rows(r)])
 
 
 def headline(r: Results) -> str:
-    """The table of the README."""
+    """The table of the README. Of etcd, it has the default and the shortest timeout."""
     faults = ('kill', 'pause', 'partition')
+    complete = [row for row in rows(r) if all(fault in r.rows[row] for fault in faults)]
+    omitted = [row for row in complete if row.startswith(Etcd.NAME)][1:-1]
     return table(('the leader is', *(f'{FAULTS[fault]}, ms' for fault in faults), 'lost writes'),
                  [(title_of(r, row), *(cell(r, row, fault).split(' / ')[0] for fault in faults),
-                   f'{max(n for fault in FAULTS for n in r.rounds(row, "lost", fault)):,.0f}')
-                  for row in rows(r) if len(r.rows[row]) >= len(FAULTS)])
+                   f'{max(n for fault in faults for n in r.rounds(row, "lost", fault)):,.0f}')
+                  for row in complete if row not in omitted])
 
 
 def summary(r: Results) -> list[Row]:

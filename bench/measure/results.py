@@ -14,7 +14,7 @@ Row = Sequence[object]
 def figure(value: float) -> str:
     if value >= 100 or value == 0 or isinstance(value, int):
         return f'{value:,.0f}'
-    return f'{value:.1f}' if value >= 10 else f'{value:.2f}' if value >= 0.05 else f'{value:.4f}'
+    return f'{value:.1f}' if value >= 10 else f'{value:.2f}' if value >= 0.01 else f'{value:.1g}'
 
 
 def arrow(values: Iterable[float]) -> str:

@@ -77,7 +77,9 @@ with tempfile.TemporaryDirectory() as folder:
     assert (out / 'report.txt').read_text() in done.stdout
     assert 'nodes: sync always' in done.stdout and 'power failure' not in done.stdout
     chart = (out / 'chart.svg').read_text()
-    assert 'leader killed' in chart and re.search(r'>outage [\d.]+ ms<', chart)
+    assert 'leader killed' in chart
+    wait = max(fault['during']['max_ms'], fault['after']['max_ms'], fault['write_outage_ms']['max'])
+    assert abs(float(re.search(r'>wait ([\d.]+) ms<', chart)[1]) - wait) < 0.51, wait
     assert f"Failed requests: {counted - report['outcomes']['ok']} of {counted}<" in chart
 
     done = subprocess.run(

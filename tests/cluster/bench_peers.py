@@ -17,6 +17,7 @@ import fault_clients  # noqa: E402
 import fault_stores  # noqa: E402
 import peer_faults  # noqa: E402
 import peers  # noqa: E402
+import results  # noqa: E402
 
 CTL, PROGRAM, LOAD = testbed.take_programs(3)
 
@@ -88,6 +89,17 @@ class FaultTurn(unittest.TestCase):
         client.send(mock.Mock())
         self.assertAlmostEqual(client.longest_s, 2.99)
         self.assertEqual(client.failed, set(range(100)))
+
+    def test_headline_counts_only_the_losses_of_its_faults(self):
+        r = results.Results(mock.Mock(exists=lambda: False))
+        for setup in fault_stores.Etcd.SETUPS:
+            r.rows[f'etcd, {setup.title}'] = {
+                fault: [{'ms': 7, 'lost': 99 if fault == 'terminate' else 1}]
+                for fault in peer_faults.FAULTS}
+        self.assertEqual([[cell.strip() for cell in line.split('|')[1:-1]]
+                          for line in peer_faults.headline(r).strip().splitlines()[2:]],
+                         [[f'etcd, {title}', '7', '7', '7', '1']
+                          for title in ('1 s (default)', '10 ms')])
 
 
 if __name__ == '__main__':
