@@ -192,7 +192,7 @@ class Page(unittest.TestCase):
         self.tab.expect('#source', f'as node {self.leader} does not answer')
         self.tab.expect('#banner', f'took over from node {self.leader}')
         self.tab.expect('#banner', 'One more failure would stop the cluster')
-        self.tab.expect(self.row(self.leader), 'unreachable')
+        self.tab.expect(self.row(self.leader), 'down')
         self.tab.expect('#changes tr:nth-child(2)', f'node {self.leader} →')
         self.tab.expect('#changes tr:nth-child(2)', 'failure')
         self.cluster.heal()
@@ -219,7 +219,7 @@ class Page(unittest.TestCase):
         self.tab.expect('#banner', 'No leader')
         self.cluster.node(self.follower).kill()
         self.tab.expect('#banner', f'Node {self.follower} does not answer')
-        self.tab.expect(self.row(self.leader), 'unreachable')
+        self.tab.expect(self.row(self.leader), 'down')
         self.cluster.heal()
         self.tab.expect('#banner', 'Healthy')
 

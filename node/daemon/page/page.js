@@ -128,7 +128,8 @@ function stateCell(m) {
     return badge(m.state === 'ready' ? 'warn' : 'bad', `sick: ${words(m.sickness)}`);
   }
   const tone = { ready: 'good', connected: '', halted: 'bad' }[m.state] ?? (isAbsent(m) ? 'bad' : 'warn');
-  const cell = [m.condition === 'loading' ? badge('warn', 'loading') : badge(tone, words(m.state))];
+  const state = m.state === 'unreachable' ? 'down' : words(m.state);
+  const cell = [m.condition === 'loading' ? badge('warn', 'loading') : badge(tone, state)];
   if (isAbsent(m) && 'age_ms' in m) {
     cell.push(element('small', '', `for ${duration(m.age_ms)}`));
   } else if (m.log_no_space) {
