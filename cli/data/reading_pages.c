@@ -178,32 +178,46 @@ static redisReply *read_page(struct reading *r, const char *pattern,
     return reply;
 }
 
-static void read_scanned(struct reading *r, const char *pattern)
+/* Write a page of a hash, set or sorted set. times may be NULL. */
+static void emit_page(struct reading *r, const redisReply *page,
+                      const redisReply *times)
 {
     enum rdb_kind kind = r->writer->kind;
+
+    for (size_t i = 0; i < size_of(page); i += kind == RDB_SET ? 1 : 2) {
+        struct rdb_part part = {.name = text_of(at(r, page, i))};
+        if (kind == RDB_HASH) {
+            part.value = text_of(at(r, page, i + 1));
+        } else if (kind == RDB_ZSET &&
+                   !score_parse(text_of(at(r, page, i + 1)), &part.score)) {
+            fetch_fail(r->fetch, ERR_PROTOCOL, "unexpected score in a reply");
+        }
+        /* -1: the field has no expiry; -2: it no longer exists. */
+        long long time_ms = times != NULL ? at(r, times, i / 2)->integer : -1;
+        part.time_ms = time_ms > 0 ? (uint64_t)time_ms : 0;
+        if (time_ms != -2) {
+            emit(r, &part);
+        }
+    }
+}
+
+/* End a draft early if the length of its key has changed. */
+static void count_page(struct reading *r, uint64_t *n_pages)
+{
+    if (r->is_draft && ++*n_pages % PAGES_PER_CHECK == 0 &&
+        read_length(r) != r->length) {
+        r->is_inexact = true;
+    }
+}
+
+static void read_scanned(struct reading *r, const char *pattern)
+{
     redisReply *reply, *times;
     uint64_t n_pages = 0;
 
     memcpy(r->cursor, "0", 2);
     while ((reply = read_page(r, pattern, &times)) != NULL) {
-        const redisReply *page = at(r, reply, 1);
-        for (size_t i = 0; i < size_of(page); i += kind == RDB_SET ? 1 : 2) {
-            struct rdb_part part = {.name = text_of(at(r, page, i))};
-            if (kind == RDB_HASH) {
-                part.value = text_of(at(r, page, i + 1));
-            } else if (kind == RDB_ZSET &&
-                       !score_parse(text_of(at(r, page, i + 1)), &part.score)) {
-                fetch_fail(r->fetch, ERR_PROTOCOL,
-                           "unexpected score in a reply");
-            }
-            /* -1: the field has no expiry; -2: it no longer exists. */
-            long long time_ms =
-                times != NULL ? at(r, times, i / 2)->integer : -1;
-            part.time_ms = time_ms > 0 ? (uint64_t)time_ms : 0;
-            if (time_ms != -2) {
-                emit(r, &part);
-            }
-        }
+        emit_page(r, at(r, reply, 1), times);
         freeReplyObject(times);
         (void)snprintf(r->cursor, sizeof r->cursor, "%s",
                        (const char *)text_of(at(r, reply, 0)).data);
@@ -211,10 +225,24 @@ static void read_scanned(struct reading *r, const char *pattern)
         if (strcmp(r->cursor, "0") == 0) {
             break;
         }
-        if (r->is_draft && ++n_pages % PAGES_PER_CHECK == 0 &&
-            read_length(r) != r->length) {
-            r->is_inexact = true;
-        }
+        count_page(r, &n_pages);
+    }
+}
+
+/* Read a sorted set by score. Only a draft may do so: a change shifts the
+ * ranks, so that other members would be missed. */
+static void read_ranked(struct reading *r)
+{
+    redisReply *reply;
+    uint64_t n_pages = 0;
+
+    while (r->n_elements < r->length &&
+           (reply = reading_call(r, "ZRANGE k s e WITHSCORES")) != NULL) {
+        r->is_inexact |= size_of(reply) == 0;
+        emit_page(r, reply, NULL);
+        freeReplyObject(reply);
+        r->start = (int64_t)r->n_elements;
+        count_page(r, &n_pages);
     }
 }
 
@@ -383,6 +411,8 @@ static void read_elements(struct reading *r)
         read_stream(r);
     } else if (kind == RDB_LIST) {
         read_list(r);
+    } else if (kind == RDB_ZSET && r->is_draft) {
+        read_ranked(r);
     } else {
         read_scanned(r, scans[kind]);
     }

@@ -83,6 +83,9 @@ struct fake_cluster {
         char reply[FAKE_REPLY_MAX / 8];
     } tokens[FAKE_TOKENS_MAX];
     size_t n_tokens;
+    /* Returns the reply to a command, or NULL for the usual one. May be NULL.
+     */
+    const char *(*answer)(const redisReply *command);
     uint64_t n_sets; /* that were executed */
     const struct fake_conn *serving;
     uint64_t n_lost_cursors;
@@ -401,7 +404,12 @@ static void fake_serve_one(struct fake_conn *conn, redisReply *command)
     assert(rc == 0);
     char *out = conn->out + conn->out_size;
     bool serves = !fake.down[conn->node] && !fake.hung[conn->node];
+    const char *answer = fake.answer != NULL ? fake.answer(command) : NULL;
     fake.serving = conn;
+    if (answer != NULL) {
+        conn->out_size += (size_t)snprintf(out, FAKE_REPLY_MAX, "%s", answer);
+        serves = false;
+    }
     if (serves && strcmp(name, "EXEC") != 0 &&
         (conn->n_queued > 0 || strcmp(name, "MULTI") == 0)) {
         rc = array_reserve(&conn->queue, &conn->queue_capacity,

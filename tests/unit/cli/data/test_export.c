@@ -210,6 +210,50 @@ static void test_export_full_disk_ends(void **state)
     end();
 }
 
+/* A sorted set of three members that claims 1 GB. A range has at most two. */
+static const char *answer_as_huge_zset(const redisReply *command)
+{
+#define MEMBER(name, score) "$1\r\n" name "\r\n$1\r\n" score "\r\n"
+    static const char *const rows[][2] = {
+        {"MEMORY", ":1000000000\r\n"},
+        {"TYPE", "+zset\r\n"},
+        {"ZCARD", ":3\r\n"},
+        {"WATCH", "+OK\r\n"},
+        {"MULTI", "+OK\r\n"},
+        {"EXEC", "*0\r\n"},
+        {"ZSCAN", "*2\r\n$1\r\n0\r\n*6\r\n" MEMBER("a", "3") MEMBER("c", "1")
+                      MEMBER("b", "2")}};
+    const char *name = command->element[0]->str;
+    if (strcmp(name, "ZRANGE") == 0) {
+        int start = atoi(command->element[2]->str);
+        return start == 0   ? "*4\r\n" MEMBER("c", "1") MEMBER("b", "2")
+               : start == 2 ? "*2\r\n" MEMBER("a", "3")
+                            : "*0\r\n";
+    }
+    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+        if (strcmp(name, rows[i][0]) == 0) {
+            return rows[i][1];
+        }
+    }
+    return NULL;
+}
+
+static void test_export_huge_sorted_set_is_ordered_by_score(void **state)
+{
+    (void)state;
+    begin(0, RECORD_TSV);
+    fake.answer = answer_as_huge_zset;
+    struct value_writer writer = {.out = ex.out, .format = RECORD_TSV};
+    struct fetch f = {
+        .client = &ex.transfer.client, .writer = &writer, .timeout_ms = 20000};
+    assert_int_equal(fetch_value(&f, bytes_of("z"), 0, NULL), 0);
+    assert_int_equal(f.n_changed, 0);
+    fclose(ex.out);
+    assert_string_equal(text, "z\tc\t1\nz\tb\t2\nz\ta\t3\n");
+    value_write_close(&writer);
+    end();
+}
+
 /* Last, because the signal's flag remains set. */
 static void test_export_interrupted_ends(void **state)
 {
@@ -235,6 +279,7 @@ int main(void)
         cmocka_unit_test(test_export_no_leader_for_too_long_ends),
         cmocka_unit_test(test_export_timeout_reports_the_cause),
         cmocka_unit_test(test_export_full_disk_ends),
+        cmocka_unit_test(test_export_huge_sorted_set_is_ordered_by_score),
         cmocka_unit_test(test_export_interrupted_ends),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
