@@ -348,7 +348,7 @@ static void import_take_one(struct import *im, const redisReply *reply)
             return;
         }
         im->transfer.progress.n_items = im->transfer.n_records;
-        im->acknowledged_ms = clock_now_ms();
+        im->acknowledged_ms = im->heard_ms;
         if (!im->draining) {
             im->transfer.info.code = 0;
             im->transfer.info.message[0] = '\0';
@@ -383,6 +383,7 @@ static void import_take_one(struct import *im, const redisReply *reply)
 static void import_take_members(struct import *im, const redisReply *reply)
 {
     redisReply **next = reply->element + 1; /* after that of ONCE */
+    bool is_mset = window_oldest_sent(&im->window)->is_mset;
     /* With its token, a piece has run once. */
     im->upload.is_doubtful &= im->transfer.timeout_ms > ONCE_RETRY_MS_MAX;
     for (size_t n = window_unpack(&im->window); n > 0; n--) {
@@ -391,17 +392,21 @@ static void import_take_members(struct import *im, const redisReply *reply)
                            .elements = window_item_commands(item),
                            .element = next};
         import_take_one(im, item->n_replies > 1 ? &part : *next);
-        next += part.elements;
+        next += is_mset ? 0 : part.elements;
     }
 }
 
 static void import_take_batch(struct import *im, const redisReply *reply)
 {
     enum reply_class class = client_classify(reply);
+    const struct window_item *batch = window_oldest_sent(&im->window);
     if (reply->type == REDIS_REPLY_ARRAY &&
-        reply->elements ==
-            window_item_commands(window_oldest_sent(&im->window))) {
+        reply->elements == window_item_commands(batch) &&
+        !(batch->is_mset && reply->element[1]->type == REDIS_REPLY_ERROR)) {
         import_take_members(im, reply);
+    } else if (batch->is_mset && conn_is_error(reply, "NOPERM ") &&
+               window_avoid_mset(&im->window) == 0) {
+        im->draining = true; /* the user may still have the right to SET */
     } else if (class != REPLY_FINE && class != REPLY_REFUSED) {
         import_take_one(im, reply);
     } else {

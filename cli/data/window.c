@@ -7,11 +7,14 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/resp/number.h"
 #include "util/checksum.h"
 
 enum { WINDOW_HEAD_MAX = 96 };
 
 #define MULTI "*1\r\n$5\r\nMULTI\r\n"
+#define SET "*3\r\n$3\r\nSET\r\n"
+#define MSET "$4\r\nMSET\r\n"
 #define EXEC "*1\r\n$4\r\nEXEC\r\n"
 
 static void list_init(struct window_list *list)
@@ -119,6 +122,7 @@ static struct window_item *window_add(struct window *w,
         return NULL;
     }
     list_init(&item->members);
+    item->is_mset = false;
     item->key_offset = key_offset;
     item->key_size = record->key_size;
     item->size = size;
@@ -137,21 +141,27 @@ static char *put(char *to, const char *data, size_t size)
     return to + size;
 }
 
+/* Append a line such as "$3". */
+static char *put_count(char *to, char kind, size_t n)
+{
+    *to++ = kind;
+    return put(to + number_format(to, (int64_t)n), "\r\n", 2);
+}
+
 /* SET key value [PXAT time] */
 static struct window_item *window_add_set(struct window *w,
                                           const struct record *record)
 {
-    char head[WINDOW_HEAD_MAX];
-    char middle[WINDOW_HEAD_MAX];
+    char head[WINDOW_HEAD_MAX] = SET;
+    char middle[WINDOW_HEAD_MAX] = "\r\n";
     char tail[WINDOW_HEAD_MAX] = "\r\n";
     char time[24];
-    bool ends = record->expire_at_ms != 0;
     size_t head_size =
-        (size_t)snprintf(head, sizeof(head), "*%d\r\n$3\r\nSET\r\n$%zu\r\n",
-                         ends ? 5 : 3, record->key_size);
-    size_t middle_size = (size_t)snprintf(middle, sizeof(middle),
-                                          "\r\n$%zu\r\n", record->value_size);
-    if (ends) {
+        (size_t)(put_count(head + strlen(SET), '$', record->key_size) - head);
+    size_t middle_size =
+        (size_t)(put_count(middle + 2, '$', record->value_size) - middle);
+    if (record->expire_at_ms != 0) {
+        head[1] = '5';
         int digits =
             snprintf(time, sizeof(time), "%" PRIu64, record->expire_at_ms);
         snprintf(tail, sizeof(tail), "\r\n$4\r\nPXAT\r\n$%d\r\n%s\r\n", digits,
@@ -192,15 +202,14 @@ int window_push(struct window *w, const struct record *record, uint64_t line,
     return 0;
 }
 
-/* The number of staged items in the next batch, and their bytes. */
-static size_t measure_batch(const struct window *w, size_t *bytes)
+/* The number of staged items in the next batch. */
+static size_t measure_batch(const struct window *w)
 {
     const struct window_item *item = w->staged.first;
-    size_t n = 0;
-    *bytes = 0;
+    size_t n = 0, bytes = 0;
     while (item != NULL && n < WINDOW_BATCH_ITEMS &&
-           (n == 0 || *bytes + item->size <= WINDOW_BATCH_BYTES)) {
-        *bytes += item->size;
+           (n == 0 || bytes + item->size <= WINDOW_BATCH_BYTES)) {
+        bytes += item->size;
         n++;
         item = item->next;
     }
@@ -209,36 +218,76 @@ static size_t measure_batch(const struct window *w, size_t *bytes)
 
 bool window_may_seal(const struct window *w)
 {
-    size_t bytes;
-    size_t n = measure_batch(w, &bytes);
+    size_t n = measure_batch(w);
     return n > 0 && (n == WINDOW_BATCH_ITEMS || n < w->staged.n_items ||
                      w->staged.n_items == w->n_items);
 }
 
-int window_seal(struct window *w, const char *first, size_t first_size)
+/* Return a batch of the first n items, which it takes from the list. NULL: out
+ * of memory. */
+static struct window_item *join(const struct window *w,
+                                struct window_list *from, size_t n,
+                                const char *first, size_t first_size)
 {
-    size_t bytes;
-    size_t n = measure_batch(w, &bytes);
-    struct window_item *batch =
-        malloc(sizeof(*batch) + strlen(MULTI EXEC) + first_size + bytes);
-    if (batch == NULL) {
-        return ERR_NOMEM;
+    size_t size = strlen(MULTI EXEC) + first_size + WINDOW_HEAD_MAX;
+    bool is_mset = !w->avoids_mset && n > 1;
+    struct window_item *item = from->first;
+    for (size_t i = 0; i < n; i++, item = item->next) {
+        size += item->size;
+        is_mset = is_mset && item->size > strlen(SET) &&
+                  memcmp(item->bytes, SET, strlen(SET)) == 0;
     }
-    *batch =
-        (struct window_item){.line = w->staged.first->line, .n_replies = 3};
+    struct window_item *batch = malloc(sizeof(*batch) + size);
+    if (batch == NULL) {
+        return NULL;
+    }
+    *batch = (struct window_item){.line = from->first->line,
+                                  .n_replies = is_mset ? 4 : 3,
+                                  .is_mset = is_mset,
+                                  .key_offset = strlen(MULTI),
+                                  .key_size = first_size};
     list_init(&batch->members);
     char *to = put(put(batch->bytes, MULTI, strlen(MULTI)), first, first_size);
+    if (is_mset) {
+        to = put(put_count(to, '*', 1 + 2 * n), MSET, strlen(MSET));
+    }
     while (n-- > 0) {
-        struct window_item *item = list_take(&w->staged);
+        item = list_take(from);
         /* Transactions cannot be nested. */
-        to = item->n_replies > 1 ? put(to, item->bytes + strlen(MULTI),
-                                       item->size - strlen(MULTI EXEC))
-                                 : put(to, item->bytes, item->size);
-        batch->n_replies += window_item_commands(item);
+        bool is_nested = item->n_replies > 1;
+        size_t head = is_mset ? strlen(SET) : is_nested ? strlen(MULTI) : 0;
+        to = put(to, item->bytes + head,
+                 item->size - head - (is_nested ? strlen(EXEC) : 0));
+        batch->n_replies += is_mset ? 0 : window_item_commands(item);
         list_append(&batch->members, item);
     }
     batch->size = (size_t)(put(to, EXEC, strlen(EXEC)) - batch->bytes);
+    return batch;
+}
+
+int window_seal(struct window *w, const char *first, size_t first_size)
+{
+    struct window_item *batch =
+        join(w, &w->staged, measure_batch(w), first, first_size);
+    if (batch == NULL) {
+        return ERR_NOMEM;
+    }
     list_append(&w->unsent, batch);
+    return 0;
+}
+
+int window_avoid_mset(struct window *w)
+{
+    struct window_item *old = w->sent.first;
+    w->avoids_mset = true;
+    struct window_item *batch =
+        join(w, &old->members, old->members.n_items,
+             old->bytes + old->key_offset, old->key_size);
+    if (batch == NULL) {
+        return ERR_NOMEM;
+    }
+    free(list_take(&w->sent));
+    list_append(&w->failed, batch);
     return 0;
 }
 

@@ -9,7 +9,8 @@
  *
  * With is_staging, a pushed item waits in [staged] until window_seal joins it
  * with others into a batch. That is one item, and one transaction. Once it is
- * the oldest sent item, window_unpack replaces it by its members.
+ * the oldest sent item, window_unpack replaces it by its members. If these are
+ * all SET without options, the batch has one MSET, which costs a node far less.
  *
  * Do not push an item whose key is in the window (window_has_key): if the
  * earlier one were sent again, it could overwrite the later value. */
@@ -36,7 +37,8 @@ struct window_item {
     uint64_t line;
     uint64_t offset_after; /* of the input, after this record */
     uint32_t n_replies;    /* more than 1: a transaction */
-    size_t key_offset;     /* in bytes */
+    bool is_mset;          /* a batch whose members share one command */
+    size_t key_offset;     /* in bytes; of a batch: its first command */
     size_t key_size;
     size_t size;
     char bytes[]; /* the encoded command */
@@ -44,6 +46,7 @@ struct window_item {
 
 struct window {
     bool is_staging; /* set by the owner, before the first push */
+    bool avoids_mset;
     struct window_list staged;
     struct window_list unsent;
     struct window_list sent;
@@ -87,6 +90,9 @@ bool window_may_seal(const struct window *w);
 /* Append a batch of the first staged items. Its transaction begins with the
  * encoded command `first`, which is borrowed. Errors: ERR_NOMEM. */
 int window_seal(struct window *w, const char *first, size_t first_size);
+/* Fail the oldest sent item, a batch, and encode it without MSET. New batches
+ * get none either. Errors: ERR_NOMEM. */
+int window_avoid_mset(struct window *w);
 /* Make the staged items unsent as they are, and stage no more. */
 void window_end_staging(struct window *w);
 /* Replace the oldest sent item, a batch, by its members. Returns their number.

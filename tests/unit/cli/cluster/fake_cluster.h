@@ -71,10 +71,11 @@ struct fake_cluster {
     int leader;          /* index, -1: none */
     int leaderless_asks; /* number of INFO replies until one is elected */
     uint64_t term;
-    char values[FAKE_KEYS][24];    /* "": no such key */
-    int64_t number;                /* what INCRBY adds to */
-    int selected;                  /* by the last SELECT */
-    bool knows_expiry;             /* PEXPIRETIME is known */
+    char values[FAKE_KEYS][24]; /* "": no such key */
+    int64_t number;             /* what INCRBY adds to */
+    int selected;               /* by the last SELECT */
+    bool knows_expiry;          /* PEXPIRETIME is known */
+    bool denies_mset;
     enum fake_fault lasting_fault; /* of each command without another */
     const char *once_error;        /* the reply to each ONCE; NULL: it works */
     struct {
@@ -86,7 +87,7 @@ struct fake_cluster {
     /* Returns the reply to a command, or NULL for the usual one. May be NULL.
      */
     const char *(*answer)(const redisReply *command);
-    uint64_t n_sets; /* that were executed */
+    uint64_t n_sets, n_msets; /* that were executed; n_sets counts keys */
     const struct fake_conn *serving;
     uint64_t n_lost_cursors;
     uint64_t n_commands;
@@ -264,10 +265,15 @@ static int fake_run(int node, const redisReply *command, char *out, size_t size)
     }
     int at = atoi(key + 1);
     assert(at >= 0 && at < FAKE_KEYS);
-    if (strcmp(name, "SET") == 0) {
-        fake.n_sets++;
-        snprintf(fake.values[at], sizeof(fake.values[at]), "%s",
-                 command->element[2]->str);
+    if (strcmp(name, "SET") == 0 || strcmp(name, "MSET") == 0) {
+        fake.n_msets += name[0] == 'M';
+        for (size_t i = 1; i < (name[0] == 'M' ? command->elements : 2);
+             i += 2) {
+            fake.n_sets++;
+            snprintf(fake.values[atoi(command->element[i]->str + 1)],
+                     sizeof(fake.values[0]), "%s",
+                     command->element[i + 1]->str);
+        }
         return snprintf(out, size, "+OK\r\n");
     }
     if (strcmp(name, "GET") == 0) {
@@ -306,6 +312,10 @@ static int fake_apply(int node, const redisReply *command, char *out,
         if (strcmp(fake.tokens[at].text, once->element[1]->str) == 0) {
             return snprintf(out, size, "%s", fake.tokens[at].reply);
         }
+    }
+    if (fake.denies_mset && conn->n_queued > 2 &&
+        strcmp(conn->queue[2]->element[0]->str, "MSET") == 0) {
+        return snprintf(out, size, "-NOPERM this user may not run 'mset'\r\n");
     }
     if (conn->n_queued == 0) {
         redisReply inner = {.elements = once->elements - 4,

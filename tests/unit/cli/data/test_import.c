@@ -306,6 +306,21 @@ static void test_import_many_records_share_a_token(void **state)
     assert_int_equal(im.transfer.n_records, 10000);
     assert_int_equal(fake.n_sets, 10000);
     assert_in_range(fake.n_tokens, 10000 / WINDOW_BATCH_ITEMS, 10000 / 200);
+    assert_in_range(fake.n_msets, fake.n_tokens - 1, fake.n_tokens);
+    end();
+}
+
+static void test_import_denied_mset_keeps_the_tokens(void **state)
+{
+    (void)state;
+    begin(300, 64);
+    im.transfer.client.uses_once = true;
+    fake.denies_mset = true;
+    fake_add_fault(5, FAKE_UNKNOWN_APPLIED);
+    import_run(&im);
+    check_complete(300);
+    assert_true(im.window.avoids_mset && im.window.is_staging);
+    assert_int_equal(fake.n_sets, n_lines(300));
     end();
 }
 
@@ -416,6 +431,7 @@ int main(void)
         cmocka_unit_test(test_import_refusal_before_other_errors_is_reported),
         cmocka_unit_test(test_import_with_tokens_executes_each_record_once),
         cmocka_unit_test(test_import_many_records_share_a_token),
+        cmocka_unit_test(test_import_denied_mset_keeps_the_tokens),
         cmocka_unit_test(test_import_refused_token_is_no_failure),
         cmocka_unit_test(test_import_doubt_without_token_is_not_repeated),
         cmocka_unit_test(test_import_refused_batch_names_its_record),
