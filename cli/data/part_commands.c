@@ -3,9 +3,9 @@
 #include "cli/data/part_commands.h"
 
 #include <inttypes.h>
+#include <math.h>
 #include <stdio.h>
 
-#include "node/command/score.h"
 #include "node/resp/number.h"
 #include "node/resp/resp.h"
 #include "node/store/collection.h"
@@ -32,6 +32,31 @@ bool part_id_parse(struct bytes text, struct rdb_id *out)
 
     return ascii_parse_digits((struct bytes){text.data, n}, &out->ms) &&
            ascii_parse_digits(bytes_after(text, n + 1), &out->seq);
+}
+
+/* The division rounds as strtod does, so these digits are exact. */
+bool part_score_format(double score, char text[SCORE_TEXT_MAX])
+{
+    enum { MILLION = 1000000 };
+    double size = fabs(score);
+
+    if (!(size >= 1e-4 && size < 1e9)) {
+        return false;
+    }
+    int64_t n = llround(size * MILLION);
+    if ((double)n / MILLION != size) {
+        return false;
+    }
+    *text = '-';
+    text += score < 0;
+    text += number_format(text, n / MILLION);
+    size_t end = number_format(text, MILLION + n % MILLION);
+    *text = '.'; /* replaces the leading 1 */
+    while (text[end - 1] == '0') {
+        end--;
+    }
+    text[end > 1 ? end : 0] = '\0';
+    return true;
 }
 
 static void add(struct part_commands *c, struct bytes arg)
@@ -113,7 +138,9 @@ static void add_element(struct part_commands *c, const struct rdb_part *part)
         emit_elements(c);
     }
     if (c->kind == RDB_ZSET) {
-        add(c, score_format(part->score, score));
+        add(c, part_score_format(part->score, score)
+                   ? bytes_of(score)
+                   : score_format(part->score, score));
     }
     add(c, part->name);
     if (c->kind == RDB_HASH) {

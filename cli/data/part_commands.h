@@ -10,6 +10,7 @@
 #ifndef CLI_DATA_PART_COMMANDS_H
 #define CLI_DATA_PART_COMMANDS_H
 
+#include "node/command/score.h"
 #include "node/resp/buffer.h"
 #include "node/rdb/rdb_value.h"
 
@@ -47,5 +48,9 @@ void part_commands_close(struct part_commands *c);
 /* Write "ms-seq". The result borrows from `text`. */
 struct bytes part_id_format(struct rdb_id id, char text[PART_ID_TEXT_MAX]);
 bool part_id_parse(struct bytes text, struct rdb_id *out);
+/* Write a score that has at most six decimals as "%.15g" does, but several
+ * times faster. False for any other score, and for a very small or large one.
+ */
+bool part_score_format(double score, char text[SCORE_TEXT_MAX]);
 
 #endif

@@ -7,7 +7,6 @@
 
 #include "cli/output/text.h"
 #include "node/command/score.h"
-#include "node/resp/number.h"
 #include "node/store/store.h"
 
 enum {
@@ -18,38 +17,11 @@ enum {
     PART_BYTES = 16
 };
 
-/* Write a score that has at most six decimals as "%.15g" does, but several
- * times faster. The division rounds as strtod does, so these digits are exact.
- */
-static bool format_millionths(double score, char text[SCORE_TEXT_MAX])
-{
-    enum { MILLION = 1000000 };
-    double size = fabs(score);
-
-    if (!(size >= 1e-4 && size < 1e9)) {
-        return false;
-    }
-    int64_t n = llround(size * MILLION);
-    if ((double)n / MILLION != size) {
-        return false;
-    }
-    *text = '-';
-    text += score < 0;
-    text += number_format(text, n / MILLION);
-    size_t end = number_format(text, MILLION + n % MILLION);
-    *text = '.'; /* replaces the leading 1 */
-    while (text[end - 1] == '0') {
-        end--;
-    }
-    text[end > 1 ? end : 0] = '\0';
-    return true;
-}
-
 /* Format a score with 15 digits if that is exact: 0.1 instead of
  * 0.10000000000000001. */
 static const char *short_score(double score, char text[SCORE_TEXT_MAX])
 {
-    if (format_millionths(score, text)) {
+    if (part_score_format(score, text)) {
         return text;
     }
     (void)snprintf(text, SCORE_TEXT_MAX, "%.15g", score);

@@ -1,4 +1,5 @@
-/* JSON output; see json_write.h. */
+/* JSON output; see json_write.h. Only one thread writes to a stream, so the
+ * many small writes take no lock. */
 #include "cli/output/json_write.h"
 
 #include <inttypes.h>
@@ -10,15 +11,15 @@
 static void json_put_string(FILE *out, const char *data, size_t size)
 {
     static const char names[] = "\"\"\\\\\nn\rr\tt\bb\ff";
-    putc('"', out);
+    putc_unlocked('"', out);
     size_t run = 0;
     for (size_t i = 0; i < size; i++) {
         unsigned char c = (unsigned char)data[i];
-        bool is_c1 = text_begins_c1(data + i, size - i);
+        bool is_c1 = c > 0x7f && text_begins_c1(data + i, size - i);
         if (c >= 0x20 && c != '"' && c != '\\' && c != 0x7f && !is_c1) {
             continue;
         }
-        (void)fwrite(data + run, 1, i - run, out);
+        (void)fwrite_unlocked(data + run, 1, i - run, out);
         c = is_c1 ? (unsigned char)data[++i] : c;
         run = i + 1;
         size_t at = 0;
@@ -31,26 +32,26 @@ static void json_put_string(FILE *out, const char *data, size_t size)
             fprintf(out, "\\u%04x", c);
         }
     }
-    (void)fwrite(data + run, 1, size - run, out);
-    putc('"', out);
+    (void)fwrite_unlocked(data + run, 1, size - run, out);
+    putc_unlocked('"', out);
 }
 
 static void json_begin(struct json_writer *w, const char *name)
 {
     if (w->need_comma) {
-        putc(',', w->out);
+        putc_unlocked(',', w->out);
     }
     w->need_comma = true;
     if (name != NULL) {
         json_put_string(w->out, name, strlen(name));
-        putc(':', w->out);
+        putc_unlocked(':', w->out);
     }
 }
 
 static void json_end(struct json_writer *w)
 {
     if (w->depth == 0) {
-        putc('\n', w->out);
+        putc_unlocked('\n', w->out);
         w->need_comma = false;
     }
 }
@@ -58,14 +59,14 @@ static void json_end(struct json_writer *w)
 void json_open(struct json_writer *w, const char *name, char open)
 {
     json_begin(w, name);
-    putc(open, w->out);
+    putc_unlocked(open, w->out);
     w->need_comma = false;
     w->depth++;
 }
 
 void json_close(struct json_writer *w, char close)
 {
-    putc(close, w->out);
+    putc_unlocked(close, w->out);
     w->need_comma = true;
     w->depth--;
     json_end(w);
@@ -74,7 +75,7 @@ void json_close(struct json_writer *w, char close)
 void json_number(struct json_writer *w, const char *name, const char *text)
 {
     json_begin(w, name);
-    fputs(text, w->out);
+    fputs_unlocked(text, w->out);
     json_end(w);
 }
 
@@ -128,9 +129,9 @@ void json_bytes(struct json_writer *w, const char *name, const void *data,
             json_open(w, NULL, '{');
         }
         json_begin(w, encoded);
-        putc('"', w->out);
+        putc_unlocked('"', w->out);
         text_print_base64(w->out, data, size);
-        putc('"', w->out);
+        putc_unlocked('"', w->out);
         if (name == NULL) {
             json_close(w, '}');
             return;

@@ -60,7 +60,7 @@ bool text_is_utf8(const void *data, size_t size)
             p += sizeof(eight);
             size -= sizeof(eight);
         }
-        size_t n = text_utf8_size(p, size);
+        size_t n = size > 0 && *p < 0x80 ? 1 : text_utf8_size(p, size);
         if (size > 0 && n == 0) {
             return false;
         }

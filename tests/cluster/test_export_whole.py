@@ -109,6 +109,12 @@ class Export(unittest.TestCase):
         row = json.loads(self.ctl('export --match z'), parse_float=str, parse_int=str)
         self.assertEqual(dict(row['value']), {
             repr(s): '%.*g' % (15 if float('%.15g' % s) == s else 17, s) for s in scores})
+        commands = self.ctl('export --match z --format resp')
+        self.assertEqual(commands.split().count('0.1'), 2)  # the score and the member
+        self.ctl('flushall')
+        self.ctl('import', data=json.dumps(
+            {'key': 'z', 'type': 'zset', 'value': [[repr(s), s] for s in scores]}))
+        self.assertEqual([float(self.node.call('ZSCORE', 'z', repr(s))) for s in scores], scores)
 
     def start_redis(self, label, *options):
         redis = self.enterContext(Redis(self.dir, *options, label=label)).start()
