@@ -395,6 +395,7 @@ void catalog_close(struct catalog *c)
         free(c->histories[i].states);
     }
     free(c->histories);
+    state_close(&c->loaded);
     download_close(&c->source);
     memset(c, 0, sizeof *c);
 }

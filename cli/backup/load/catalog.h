@@ -10,6 +10,7 @@
 
 #include "cli/backup/history.h"
 #include "cli/backup/load/log_time.h"
+#include "cli/backup/load/state.h"
 #include "cli/backup/remote/download.h"
 
 /* Whether a state and the log come from the same sequence of writes. They can
@@ -76,6 +77,9 @@ struct catalog {
     /* The source is DIR/<part>, which means that folder of the chosen history;
      * see layout.h. */
     char part[HISTORY_NAME_SIZE];
+    /* The end of a chain that the caller has loaded already, if it has a store.
+     * The next rebuild_state takes or closes it. */
+    struct state loaded;
 };
 
 /* source, a directory or a remote, is retained. The caller calls catalog_close,

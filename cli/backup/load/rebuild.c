@@ -29,6 +29,13 @@ int rebuild_state(struct catalog *c, struct catalog_history *h, size_t i,
 {
     const struct catalog_state *s = &h->states[i];
     const struct catalog_chain *chain = &h->chains[s->chain];
+    if (c->loaded.store != NULL && c->loaded.index == s->index &&
+        strcmp(c->loaded.chain, chain->path) == 0) {
+        *out = c->loaded;
+        c->loaded.store = NULL;
+        return 0;
+    }
+    state_close(&c->loaded); /* never hold the data twice */
     catalog_want_state(c, h, i);
     (void)catalog_fetch(c, h);
     int rv = state_load(chain->path, s->index, out, info);

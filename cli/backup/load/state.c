@@ -81,13 +81,29 @@ static struct state_limit limit_of(uint64_t index)
     return (struct state_limit){index, UINT64_MAX, 0};
 }
 
+int state_of_chain(const char *dir, const struct snapshot_manifest *m,
+                   struct store *store, struct state *out,
+                   struct err_info *info)
+{
+    struct snapshot_meta meta;
+    int rv = restore_meta(dir, m, &meta, info);
+    if (rv == 0) {
+        out->store = store;
+        memcpy(out->cluster_id, m->cluster_id, sizeof out->cluster_id);
+        out->index = meta.to;
+        out->term = meta.to_term;
+        out->clock_ms = meta.clock_ms;
+        (void)snprintf(out->chain, sizeof out->chain, "%s", dir);
+    }
+    return rv;
+}
+
 /* Load the files of a chain that end at or before the limit. */
 static int load_chain(const char *dir, struct state_limit limit,
                       struct state *out, struct err_info *info)
 {
     uint64_t at = limit.index;
     struct snapshot_manifest m = {.n_files = 0};
-    struct snapshot_meta meta = {.to = 0};
     int rv = archive_read_manifest(dir, &m, info);
     if (rv != 0) {
         return missing_is_damage(rv, info);
@@ -108,17 +124,10 @@ static int load_chain(const char *dir, struct state_limit limit,
         store_on_touch(store, state_count_write, NULL);
         rv = restore_files(dir, &m, 0, m.n_files, store, NULL, info);
         rv = missing_is_damage(
-            rv == 0 ? restore_meta(dir, &m, &meta, info) : rv, info);
+            rv == 0 ? state_of_chain(dir, &m, store, out, info) : rv, info);
     }
     if (rv != 0) {
         store_free(store);
-    } else {
-        out->store = store;
-        memcpy(out->cluster_id, m.cluster_id, sizeof out->cluster_id);
-        out->index = meta.to;
-        out->term = meta.to_term;
-        out->clock_ms = meta.clock_ms;
-        (void)snprintf(out->chain, sizeof out->chain, "%s", dir);
     }
     snapshot_manifest_clear(&m);
     return rv;

@@ -58,6 +58,11 @@ int state_load(const char *source, uint64_t at, struct state *out,
 /* The same, also limited by time. */
 int state_load_until(const char *source, struct state_limit limit,
                      struct state *out, struct err_info *info);
+/* Fill a zeroed *out from a store that has all files of m. Takes ownership of
+ * the store. Errors: those of restore_meta. */
+int state_of_chain(const char *dir, const struct snapshot_manifest *m,
+                   struct store *store, struct state *out,
+                   struct err_info *info);
 void state_close(struct state *s);
 /* From now on, print the progress of loads, which the store_touch_cb counts. */
 void state_show_progress(bool is_quiet);

@@ -99,8 +99,9 @@ static void verify_file(struct inspect *inspect, struct listing *l,
     list_row(l, &row);
 }
 
+/* If the chain is valid, its last state goes to *last, unless that is NULL. */
 static void verify_chain(struct inspect *inspect, struct listing *l,
-                         const char *dir)
+                         const char *dir, struct state *last)
 {
     struct snapshot_manifest m = {.n_files = 0};
     struct err_info info = {ERR_NOMEM, "no memory for a store"};
@@ -111,7 +112,10 @@ static void verify_chain(struct inspect *inspect, struct listing *l,
     for (unsigned i = 0; i < m.n_files; i++) {
         verify_file(inspect, l, dir, &m, i, &store);
     }
-    store_free(store);
+    if (last == NULL || store == NULL || m.n_files == 0 ||
+        state_of_chain(dir, &m, store, last, &info) != 0) {
+        store_free(store);
+    }
     snapshot_manifest_clear(&m);
 }
 
@@ -125,7 +129,7 @@ static void verify_node_files(struct inspect *inspect, struct listing *l,
     char dir[FILE_PATH_MAX];
     struct state s;
     if (file_path(dir, source, "snapshots") == 0 && archive_is_chain(dir)) {
-        verify_chain(inspect, l, dir);
+        verify_chain(inspect, l, dir, NULL);
     }
     inspect_check_hardstate(&inspect->problems, source);
     if (state_load(source, UINT64_MAX, &s, &info) != 0) {
@@ -355,7 +359,9 @@ static int verify_history(const struct invocation *in, struct load *l,
     inspect_begin_listing(&inspect, &listing, "states", columns);
     for (size_t i = 0; i < h->n_chains; i++) {
         if (h->chains[i].number >= w.first_chain) {
-            verify_chain(&inspect, &listing, h->chains[i].path);
+            state_close(&l->catalog.loaded);
+            verify_chain(&inspect, &listing, h->chains[i].path,
+                         &l->catalog.loaded);
         }
     }
     listing_close(&listing);
