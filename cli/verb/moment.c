@@ -2,6 +2,8 @@
 #include "cli/verb/moment.h"
 
 #include <ctype.h>
+#include <fnmatch.h>
+#include <limits.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -132,8 +134,9 @@ static void take_zone(const char **at, struct parts *p)
     p->has_zone |= take(at, "%z", &tm);
     p->zone_s = tm.tm_gmtoff;
     for (int i = 0; i < 2 && !p->has_zone && p->is_dst == UNSET; i++) {
-        if (strncasecmp(*at, tzname[i], strlen(tzname[i])) == 0) {
-            *at += strlen(tzname[i]);
+        size_t size = strlen(tzname[i]); /* can be 0 without a zone file */
+        if (size > 0 && strncasecmp(*at, tzname[i], size) == 0) {
+            *at += size;
             p->is_dst = i;
         }
     }
@@ -171,6 +174,27 @@ static bool is_same(const struct tm *a, const struct tm *b)
     return a->tm_year == b->tm_year && a->tm_mon == b->tm_mon &&
            a->tm_mday == b->tm_mday && a->tm_hour == b->tm_hour &&
            a->tm_min == b->tm_min && a->tm_sec == b->tm_sec;
+}
+
+/* Whether TZ is unset, a POSIX rule, or the name of a zone file. The C library
+ * takes any other value for UTC, and reports no error. */
+static bool is_zone_known(void)
+{
+    static const char rule[] =
+        "@(?(Etc/)@(UTC|GMT)|@([A-Za-z][A-Za-z]+([A-Za-z])|<*>)"
+        "?([+-])?([0-9])[0-9]*(:[0-9][0-9])?([A-Za-z<]*))";
+    const char *name = getenv("TZ"), *dir = getenv("TZDIR");
+    char path[PATH_MAX], magic[sizeof "TZif"] = "";
+    name = name == NULL ? "" : name + (name[0] == ':');
+    dir = dir != NULL && dir[0] != '\0' ? dir : "/usr/share/zoneinfo";
+    (void)snprintf(path, sizeof path, "%s/%s", name[0] == '/' ? "" : dir, name);
+    FILE *file = fopen(path, "re");
+    if (file != NULL) {
+        magic[fread(magic, 1, sizeof magic - 1, file)] = '\0';
+        (void)fclose(file);
+    }
+    return name[0] == '\0' || strcmp(magic, "TZif") == 0 ||
+           fnmatch(rule, name, FNM_EXTMATCH) == 0;
 }
 
 /* Convert a date and time to Unix time. Returns the number of matches: 1
@@ -229,6 +253,10 @@ static const char *parse_calendar(const char *text, uint64_t now_ms,
     tzset();
     if (!split(text, &p)) {
         return unknown_form;
+    }
+    if (!p.has_zone && !is_zone_known()) {
+        return "is a local time, but TZ names no installed time zone; correct "
+               "TZ, or add an offset such as -05:00";
     }
     for (int back = 0; back < 2 && (back == 0 || t > now); back++) {
         struct tm wanted = complete(&p, now, back);

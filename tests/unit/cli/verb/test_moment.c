@@ -3,6 +3,7 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -104,11 +105,54 @@ static void test_moment_unclear_forms_are_rejected(void **state)
     }
 }
 
+static void test_moment_local_time_in_unknown_zone_is_rejected(void **state)
+{
+    /* TZ, and 12:41 in it; NULL: the zone is unknown. */
+    static const char *const rows[][2] = {
+        {"", "12:41"},         {"Etc/UTC", "12:41"},
+        {":UTC", "12:41"},     {"EST5EDT", "17:41"},
+        {"IST-5:30", "07:11"}, {"<+03>-3", "09:41"},
+        {"Own", "11:41"},      {":Own", "11:41"},
+        {"US/Eastern", NULL},  {"Asia/Calcutta", NULL},
+        {"CET", NULL},         {"+02:00", NULL},
+        {"UTC+0530", NULL},    {"Etc/GMT+5", NULL},
+        {"/dev/null", NULL},   {".", NULL}};
+    /* RFC 8536, version 1: no transitions, and one type at +01:00. */
+    static const char zone[54] = {
+        'T',         'Z',  'i',        'f', [39] = 1, [43] = 4,
+        [46] = 0x0e, 0x10, [50] = 'O', 'W', 'N'};
+    char dir[] = "/tmp/concordkv-zones-XXXXXX", path[sizeof dir + 4];
+    (void)state;
+    assert_non_null(mkdtemp(dir));
+    (void)snprintf(path, sizeof path, "%s/Own", dir);
+    FILE *file = fopen(path, "w");
+    assert_int_equal(fwrite(zone, sizeof zone, 1, file), 1);
+    assert_int_equal(fclose(file), 0);
+    setenv("TZDIR", dir, 1);
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        char text[MOMENT_TEXT_MAX];
+        struct err_info info = {0, ""};
+        uint64_t ms = 0;
+        setenv("TZ", rows[i][0], 1);
+        int rc = moment_parse("2026-12-25 12:41", now_ms, &ms, &info);
+        if (rows[i][1] != NULL
+                ? rc != 0 || strstr(moment_format(text, ms), rows[i][1]) == NULL
+                : rc == 0 || strstr(info.message, "TZ names no") == NULL) {
+            fail_msg("TZ=%s: %s", rows[i][0], info.message);
+        }
+        assert_int_equal(moment_parse("12:41 -05:00", now_ms, &ms, &info), 0);
+        assert_int_equal(moment_parse("10m ago", now_ms, &ms, &info), 0);
+    }
+    assert_int_equal(remove(path), 0);
+    assert_int_equal(remove(dir), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_moment_usual_forms_succeed),
         cmocka_unit_test(test_moment_unclear_forms_are_rejected),
+        cmocka_unit_test(test_moment_local_time_in_unknown_zone_is_rejected),
     };
     setenv("TZ", "CET-1CEST,M3.5.0,M10.5.0/3", 1);
     return cmocka_run_group_tests(tests, NULL, NULL);
