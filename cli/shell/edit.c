@@ -216,13 +216,13 @@ static int open_editor(struct editor *e)
     (void)el_set(e->edit, EL_PROMPT, get_prompt);
     (void)el_set(e->edit, EL_EDITOR, "emacs");
     (void)el_set(e->edit, EL_SIGNAL, 1);
-    keyboard_attach(e->edit);
     (void)el_set(e->edit, EL_HIST, history, e->history);
     /* The narrow variant copies its strings and never frees them. */
     (void)el_wset(e->edit, EL_ADDFN, L"complete", L"complete the word", on_tab);
     (void)el_set(e->edit, EL_BIND, "^I", "complete", NULL);
     (void)el_set(e->edit, EL_BIND, "^R", "em-inc-search-prev", NULL);
     (void)el_source(e->edit, NULL); /* ~/.editrc */
+    keyboard_attach(e->edit);
     return EXIT_CODE_OK;
 }
 

@@ -1,6 +1,7 @@
 #include "cli/shell/keyboard.h"
 
 #include <errno.h>
+#include <fnmatch.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
@@ -10,8 +11,27 @@
 
 #include "cli/output/clock.h"
 
-/* A byte that must be read again, because it ended an incomplete UTF-8 sequence
- * and belongs to the next character; EOF: none. */
+enum { ESC = 0x1b, CTRL_V = 0x16, FIRST_KEY = 0x80, SEQUENCE_MAX = 16 };
+
+/* The escape sequences of the usual terminals, without ESC. libedit gets row i
+ * as the one control character FIRST_KEY + i, because it would insert the rest
+ * of a sequence that it does not know, or that ends a search. */
+static const struct {
+    const char *pattern; /* of fnmatch */
+    const wchar_t *command;
+} keys[] = {{"[[O]A", L"ed-prev-history"},
+            {"[[O]B", L"ed-next-history"},
+            {"[[O]C", L"ed-next-char"},
+            {"[[O]D", L"ed-prev-char"},
+            {"@([[]?(1;)[35]C|Oc)", L"em-next-word"},
+            {"@([[]?(1;)[35]D|Od)", L"ed-prev-word"},
+            {"@([[O]H|[[][17]~)", L"ed-move-to-beg"},
+            {"@([[O]F|[[][48]~)", L"ed-move-to-end"},
+            {"[[]3~", L"ed-delete-next-char"},
+            {"[[]3;5~", L"em-delete-next-word"}};
+
+/* A byte that must be read again, because it ended an incomplete UTF-8 or
+ * escape sequence and belongs to the next character; EOF: none. */
 static int unread = EOF;
 static bool has_replaced;
 static volatile sig_atomic_t was_resized, was_continued;
@@ -78,7 +98,7 @@ static int read_byte(EditLine *edit, char *byte)
     }
 }
 
-static int read_key(EditLine *edit, wchar_t *key)
+static int read_character(EditLine *edit, wchar_t *key)
 {
     mbstate_t state;
     memset(&state, 0, sizeof(state));
@@ -101,8 +121,60 @@ static int read_key(EditLine *edit, wchar_t *key)
     }
 }
 
+/* Read what follows ESC (ECMA-48, 5.4). Set *key to the character of its row,
+ * to 0 for an unknown sequence, or leave it if no sequence follows. */
+static int read_sequence(EditLine *edit, wchar_t *key)
+{
+    char text[SEQUENCE_MAX] = "", byte = 0;
+    int n;
+    do {
+        n = read_byte(edit, text);
+    } while (n > 0 && text[0] == ESC);
+    if (n <= 0 || (text[0] != '[' && text[0] != 'O')) {
+        unread = n > 0 ? (unsigned char)text[0] : EOF;
+        return n;
+    }
+    /* On the Linux console, a function key begins with two brackets. */
+    for (size_t size = 1; size == 1 || (byte >= '0' && byte <= '?') ||
+                          strcmp(text, "[[") == 0;) {
+        if ((n = read_byte(edit, &byte)) <= 0) {
+            return n;
+        }
+        text[size] = byte;
+        size += size < SEQUENCE_MAX - 2;
+    }
+    unread = byte < ' ' || byte > '~' ? (unsigned char)byte : EOF;
+    *key = L'\0';
+    for (size_t i = 0; i < sizeof keys / sizeof *keys; i++) {
+        if (fnmatch(keys[i].pattern, text, FNM_EXTMATCH) == 0) {
+            *key = (wchar_t)(FIRST_KEY + i);
+        }
+    }
+    return 1;
+}
+
+static int read_key(EditLine *edit, wchar_t *key)
+{
+    static bool is_quoted; /* Ctrl-V inserts the next character as it is */
+    bool is_escape;
+    int n;
+    do {
+        n = read_character(edit, key);
+        is_escape = n > 0 && *key == ESC && !is_quoted;
+        n = is_escape ? read_sequence(edit, key) : n;
+    } while (is_escape && n > 0 && *key == L'\0');
+    is_quoted = !is_quoted && *key == CTRL_V;
+    return n;
+}
+
 void keyboard_attach(EditLine *edit)
 {
+    for (size_t i = 0; i < sizeof keys / sizeof *keys; i++) {
+        const wchar_t key[] = {(wchar_t)(FIRST_KEY + i), L'\0'};
+        (void)el_wset(edit, EL_BIND, key, keys[i].command, NULL);
+        /* For the command mode of vi. */
+        (void)el_wset(edit, EL_BIND, L"-a", key, keys[i].command, NULL);
+    }
     (void)el_wset(edit, EL_GETCFN, read_key);
 }
 

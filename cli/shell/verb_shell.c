@@ -13,13 +13,20 @@ static int read_lines(struct shell *p)
 {
     char *line = NULL;
     size_t space = 0;
+    ssize_t size;
     while (!p->quit && !clock_interrupted() &&
-           getline(&line, &space, stdin) > 0) {
+           (size = getline(&line, &space, stdin)) > 0) {
         if (strncmp(line, "\xff\xfe", 2) == 0 ||
             strncmp(line, "\xfe\xff", 2) == 0) {
             p->code =
                 verb_fail(EXIT_CODE_USAGE, "the input is UTF-16; convert it "
                                            "with 'iconv -f UTF-16 -t UTF-8'");
+            break;
+        }
+        if (strlen(line) != (size_t)size) {
+            p->code = verb_fail(EXIT_CODE_USAGE,
+                                "a line has a NUL byte, and the input is not "
+                                "run from there on; write it as \"\\x00\"");
             break;
         }
         /* After `cat a b`, a later line can have a byte order mark too. */

@@ -47,6 +47,11 @@ class Shell(unittest.TestCase):
         self.assertIn('is UTF-16', self.ctl('shell', code=USAGE, text=False,
                                             data='DEL a\n'.encode('utf-16')))
 
+    def test_shell_line_with_nul_is_rejected(self):
+        self.ctl('put a 1')
+        self.assertIn('has a NUL', self.ctl('shell', code=USAGE, data='DEL a\0b\nSET c 1\n'))
+        self.assertEqual(self.keys(), ['a'])
+
     def test_exec_option_after_command_is_rejected(self):
         self.ctl('put k 1')
         for option in '--db 3', '--db=3', '-e 127.0.0.1:1', '--help', '-o json':

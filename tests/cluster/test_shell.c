@@ -119,6 +119,30 @@ static void test_shell_line_that_is_not_utf8_is_rejected(void **unused)
     leave();
 }
 
+static void test_shell_escape_sequences_are_not_inserted(void **unused)
+{
+    static const char *const rows[][2] = {
+        {"echo one\033[1;5Dx\r", "\"xone\""},                /* Ctrl-Left */
+        {"echo two\033[D\033OD\033[1;3Cx\r", "\"twox\""},    /* Alt-Right */
+        {"cho six\033[1~e\033OF!\r", "\"six!\""},            /* Home, End */
+        {"echo txen\033[D\033[D\033[D\033[3~\r", "\"ten\""}, /* Delete */
+        /* Page Up, F1 of two terminals, and a long sequence. */
+        {"echo a\033[5~b\033OPc\033[[Ad\033[1;2;3;4;5;6;7;8;9;0me\r",
+         "\"abcde\""},
+        {"echo cut\033[1\r", "\"cut\""},
+        {"\022six\033[F?\r", "\"six!?\""}, /* End after Ctrl-R */
+        {"\033[A\033[A\033[B.\r", "\"six!?.\""},
+        {"echo \026\033[m\r", "\"\\x1b[m\""}}; /* Ctrl-V */
+    (void)unused;
+    start(80, NULL, NULL);
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        expect_prompt();
+        screen_type(&s, rows[i][0]);
+        screen_expect(&s, rows[i][1]);
+    }
+    leave();
+}
+
 static void test_shell_line_survives_signals_of_the_terminal(void **unused)
 {
     char typed[] = "echo ....";
@@ -313,6 +337,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(test_shell_replies_are_shown_as_by_redis_cli),
         TEST(test_shell_line_that_is_not_utf8_is_rejected),
+        TEST(test_shell_escape_sequences_are_not_inserted),
         TEST(test_shell_line_survives_signals_of_the_terminal),
         TEST(test_shell_editing_completion_and_history_succeed),
         TEST(test_shell_command_after_failover_succeeds),
