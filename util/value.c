@@ -221,7 +221,12 @@ static bool parse(struct bytes text, enum value_kind kind, uint64_t *out)
     } while (*at != '\0' && k->units == times);
     *out = sum / k->result;
     if (*at != '\0' || kind == VALUE_TIME) {
-        return *at == '\0';
+        /* Rounded down to 0, a time would mean none, or the default. */
+        return *at == '\0' && (*out > 0 || (sum == 0 && exact));
+    }
+    /* In many countries, 10.000 is ten thousand. */
+    if (k->units != times && at - copy > 4 && strcmp(at - 4, ".000") == 0) {
+        return false;
     }
     /* Accept an inexact value only if it is a size with a unit, such as the 1.4
      * MiB that the programs print. Refuse a size that would be rounded down to

@@ -55,13 +55,14 @@ void faults_add(const char *text)
                                        UINT64_MAX, &count, NULL) != 0) ||
         (*when == '@' && value_parse(bytes_of(when + 1), VALUE_TIME, 0,
                                      VALUE_TIME_MAX, &at_ms, NULL) != 0) ||
-        (at_ms > 0 && count > 1)) {
+        (*when == '@' && count > 1)) {
         die("--fault %s is invalid; use NAME, NAME:COUNT or NAME@TIME, with a "
             "name such as slow-sync",
             err_escape(shown, sizeof shown, text, strlen(text)));
     }
     while (count-- > 0) {
-        add(text, size)->at = at_ms * NS_PER_MS;
+        /* 0 would mean that the fault has no time. */
+        add(text, size)->at = at_ms * NS_PER_MS + (*when == '@' && at_ms == 0);
     }
 }
 

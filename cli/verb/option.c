@@ -178,7 +178,9 @@ int option_take(struct options *o, char **args, int n_args, int at,
         value++;
     } else if (spec->type == FLAG) {
         value = "yes";
-    } else if (at + 1 < n_args) {
+    } else if (at + 1 < n_args && (strncmp(args[at + 1], "--", 2) != 0 ||
+                                   option_find(args[at + 1]) < 0)) {
+        /* If $DIR is unset, "--data-dir $DIR --dry-run" must not write. */
         value = args[at + 1];
         used = 2;
     } else {

@@ -58,7 +58,12 @@ class Storage(unittest.TestCase):
         self.assertGreater(storage['during_snapshots']['ok'], 0)
         self.assertIn(f"Snapshots: {len(storage['snapshots'])}", text)
         self.assertIn('A node writes a snapshot', (self.out / 'chart.svg').read_text())
-        self.assertNotIn('mixes values', text)
+        self.assertNotRegex(text, 'mixes values|was left out')
+
+    def test_time_of_0_is_not_taken_for_no_time(self):
+        for option in '--duration=0', '--timeout=0', '--think-time=500us', '--fault=none:2@0':
+            done = subprocess.run([BENCH, option], text=True, capture_output=True, timeout=60)
+            self.assertRegex(done.stderr, option.split('=')[0] + '.* is (not a time|invalid)')
 
     def test_summary_names_the_options_of_the_nodes(self):
         self.out = Path(self.enterContext(tempfile.TemporaryDirectory(dir='/dev/shm')))

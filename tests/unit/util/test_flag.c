@@ -163,6 +163,9 @@ static void test_flag_invalid_value_is_reported_with_its_option(void **state)
     assert_string_equal(load(&strict, "kv --name 12345678"),
                         "--name: longer than 7 bytes");
     assert_string_equal(load(&strict, "kv -c"), "--count needs a value: <n>");
+    assert_begins(load(&lenient, "kv --path --verbose"), "--path needs a");
+    assert_string_equal(load(&lenient, "kv --path=--verbose"),
+                        "1,2,node,red,--verbose,no");
 }
 
 static void test_flag_getopt_forms_are_accepted_only_on_request(void **state)

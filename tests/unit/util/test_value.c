@@ -22,6 +22,7 @@ static void test_value_quantities_are_converted(void **state)
     } cases[] = {
         {VALUE_NUMBER, " 010\r\n", 10},
         {VALUE_NUMBER, "18446744073709551615", UINT64_MAX},
+        {VALUE_NUMBER, "10.0", 10},
         {VALUE_SIZE, "0", 0},
         {VALUE_SIZE, "512 B", 512},
         {VALUE_SIZE, "1k", 1024},
@@ -40,6 +41,8 @@ static void test_value_quantities_are_converted(void **state)
         {VALUE_S, "2 weeks", 1209600},
         {VALUE_S, "2000ms", 2},
         {VALUE_TIME, "604800", 604800000},
+        {VALUE_TIME, "0", 0},
+        {VALUE_TIME, "2.000", 2000},
         {VALUE_TIME, "1h", 3600000},
         {VALUE_TIME, "1.001", 1001},
         /* As in release 0.2. */
@@ -69,14 +72,16 @@ static void test_value_quantities_are_converted(void **state)
 static void test_value_inexact_or_malformed_is_rejected(void **state)
 {
     static const char *const cases[][2] = {
-        [VALUE_NUMBER] = {"1.5|1k|1e3|0x10|1,000|1 2|-1|.|+",
+        [VALUE_NUMBER] = {"1.5|1k|1e3|0x10|1,000|1.000|1 2|-1|.|+",
                           "18446744073709551616"},
-        [VALUE_SIZE] = {"1.5|1.5b|1kbb|1m1k|1s|1m/s|0.0001k|k", "16777216t"},
+        [VALUE_SIZE] = {"1.5|4.000|1.5b|1kbb|1m1k|1s|1m/s|0.0001k|k",
+                        "16777216t"},
         [VALUE_RATE] = {"/s|1m/h", ""},
         [VALUE_US] = {"0.5|1ns", "18446744073709551615s"},
         [VALUE_MS] = {"1.5|1500us|1.0000001s|1m30|1s1m|1s1s|1mb", " "},
         [VALUE_S] = {"1500ms|1y|1..5|1h-5m", "30000000w 9000000d"},
-        [VALUE_TIME] = {"nan|inf|5x|-1|1,5", "1e300s 1e300ms"},
+        [VALUE_TIME] = {"nan|inf|5x|-1|1,5|500us|0.5ms|0.1us",
+                        "1e300s 1e300ms"},
     };
     uint64_t v = 7;
 

@@ -161,6 +161,7 @@ static void test_command_line_invalid_value_is_rejected(void **state)
     check_rejected("get k --timeout never",
                    "--timeout: \"never\" is not a time");
     check_rejected("get k --timeout", "needs a value");
+    check_rejected("local up --dir --no-wait", "--dir needs a value");
     check_rejected("get k --raw=2", "is not one of no|yes");
     check_rejected("local up --nodes 0", "from 1 to 64");
     check_rejected("local up --nodes 65", "from 1 to 64");
