@@ -76,15 +76,18 @@ static void name_if_left_out(const struct fanout *f, const uint64_t *ids,
     }
     verb_fail(0,
               "warning: node %" PRIu64
-              " was left out; to include it, add %s to --endpoints",
+              " was left out; to include it, add %s to the endpoints",
               member->id, address);
 }
 
-void fanout_name_left_out(const struct fanout *f)
+void fanout_name_left_out(const struct fanout *f, const struct invocation *in)
 {
     const struct request ask = {1, (const char *[]){"INFO"}, NULL};
     uint64_t ids[ENDPOINT_LIST_MAX] = {0}, n_members = 0;
     redisReply *fullest = NULL; /* a node that lags may lack new members */
+    if (in->options.seen.has[OPTION_ENDPOINTS]) {
+        return;
+    }
     for (size_t i = 0; i < f->n_answers; i++) {
         struct answer a = {.endpoint = f->answers[i].endpoint};
         struct node_info info;

@@ -32,9 +32,10 @@ size_t fanout_call(struct fanout *f, const struct invocation *in,
 void fanout_call_one(struct answer *a, const struct request *command,
                      enum client_kind kind, int type, int64_t deadline_ms);
 void fanout_free(struct fanout *f);
-/* Warn of each member of the cluster that is none of the endpoints. Only the
- * endpoints that have replied are asked for the members. */
-void fanout_name_left_out(const struct fanout *f);
+/* Warn of each member of the cluster that is none of the endpoints, unless the
+ * command line has chosen them. Only the endpoints that have replied are asked
+ * for the members. */
+void fanout_name_left_out(const struct fanout *f, const struct invocation *in);
 /* Report failures, free the replies and flush stdout. Returns the highest exit
  * code. */
 int fanout_finish(struct fanout *f);

@@ -437,6 +437,7 @@ static int inherit(const struct shell *p, struct invocation *in,
     if (!o->seen.has[OPTION_OUTPUT]) {
         o->output = p->in->options.output;
     }
+    o->seen.has[OPTION_ENDPOINTS] |= p->in->options.seen.has[OPTION_ENDPOINTS];
     in->endpoints = p->in->endpoints;
     in->endpoints_guessed = p->in->endpoints_guessed;
     return o->endpoints != NULL

@@ -85,15 +85,18 @@ class Advice(unittest.TestCase):
 
     def test_members_that_are_no_endpoints_are_named_and_added(self):
         first, second, third = self.start()
-        some = [f'localhost:{first.port}', second]
+        some = f'localhost:{first.port},{second.address}'
         for verb in 'config set sync always', 'config get sync':
-            done = self.c.ctl.run(verb, '-o', 'json', at=some)
+            done = Ctl(CTL).run(verb, '-o', 'json', env={'CONCORDKV_ENDPOINTS': some})
             json.loads(done.stdout)
             self.assertEqual(re.findall(r'node (\d) was left out.* add (\S+) to', done.stderr),
                              [('3', third.address)], verb)
-        self.assertEqual(self.c.ctl.run('config set sync always', at=[*some, third]).stderr, '')
+            self.assertEqual(self.c.ctl.run(verb, at=[second]).stderr, '')
+            self.assertEqual(self.c.ctl.run('shell', at=[second], data=verb).stderr, '')
+        every = Ctl(CTL, env={'CONCORDKV_ENDPOINTS': f'{some},{third.address}'})
+        self.assertEqual(every.run('config set sync always').stderr, '')
         third.kill()
-        self.assertNotIn('left out', self.c.ctl.run('config set sync always', code=5).stderr)
+        self.assertNotIn('left out', every.run('config set sync always', code=5).stderr)
 
     def test_empty_node_is_replaced_once_a_majority_runs(self):
         lost, stopped, _ = self.start()
