@@ -120,11 +120,15 @@ class Preview(Case):
         keys = contents(call)
 
         def run(cluster, verb, *words):
-            row = self.advice(rf'\| `concordctl {verb}` \| `(.*?)`', ACCESS.read_text())
+            row = self.advice(rf'\| `concordctl {verb}`[^|]*\| `(.*?)`', ACCESS.read_text())
             cluster.nodes[0].call('ACL', 'SETUSER', 'u', 'reset', 'on', '>secret', *row)
             cluster.ctl(*words, '--user', 'u', env={'CONCORDKV_PASSWORD': 'secret'})
             self.assertEqual(cluster.nodes[0].call('ACL', 'LOG'), [])
 
+        for _ in range(40):  # too large for one reply, so it is read in pages under WATCH
+            self.node.call('RPUSH', 'large', *(os.urandom(50_000).hex() for _ in range(10)))
+        run(self.c, 'export', 'export', self.c.dir / 'dump.resp')
+        self.node.call('DEL', 'large')
         run(self.c, 'export FILE.rdb', 'export', self.c.dir / 'dump.rdb')
         self.assertIn(b'user:1', (self.c.dir / 'dump.rdb').read_bytes())
         self.node.call('FLUSHALL')
@@ -141,6 +145,14 @@ class Advice(Case):
 
     def check_users(self, cluster=None):
         self.assertEqual((cluster or self.c).nodes[0].call('MGET', 'user:1', 'user:2'), ['a', 'b'])
+
+    def test_unix_time_is_not_taken_for_an_index(self):
+        self.c.ctl('backup', self.dir)
+        self.node.call('SET', 'user:1', 'new')
+        for number in int(time.time()), int(time.time() * 1000):
+            self.assertIn(f'write @{number}', self.restore(
+                '--match', 'user:*', '--replace', '--at', number, code=2))
+        self.assertEqual(self.node.call('GET', 'user:1'), 'new')
 
     def test_flush_is_undone_also_if_it_was_repeated(self):
         with self.following():

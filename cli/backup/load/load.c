@@ -54,6 +54,16 @@ static int parse_limit(const char *text, struct state_limit *out,
                    : err_set(info, ERR_INVALID, "--at: %.300s", why.message);
 }
 
+/* Whether an index that is far above the state is a recent Unix time, in
+ * seconds or milliseconds. Without a log, it would select the newest state. */
+static bool is_unix_time(uint64_t index, const struct state *s)
+{
+    enum { YEAR_2017_S = 1483228800, DAY_S = 86400 };
+    uint64_t last_s = moment_now_ms() / 1000 + DAY_S;
+    uint64_t seconds = index > last_s ? index / 1000 : index;
+    return seconds >= YEAR_2017_S && seconds <= last_s && s->index < index / 2;
+}
+
 /* ---- plans ---- */
 
 /* Read a clock that the planner needs. Returns whether to plan again. */
@@ -420,6 +430,12 @@ int load_moment_for(const char *cluster_id, const char *dir,
                      "%.300s has no log for that position; --at %" PRIu64
                      " uses the state before",
                      dir, s->index);
+    }
+    if (rv == 0 && is_unix_time(limit->index, s)) {
+        rv = err_set(
+            &info, ERR_INVALID,
+            "--at: a number is an index; for a Unix time, write @%" PRIu64,
+            limit->index);
     }
     if (rv == 0 && s->is_under_repair && !o->partial) {
         rv = err_set(&info, ERR_CORRUPT,
