@@ -8,6 +8,7 @@
 #include "node/command/blocking.h"
 #include "node/command/category.h"
 #include "node/command/once.h"
+#include "node/command/revision.h"
 #include "node/wire/link_frame.h"
 
 static size_t n_digits(size_t n)
@@ -252,52 +253,64 @@ static bool is_valid(const struct command *c, uint32_t argc,
     return passes;
 }
 
+/* Whether a valid request may wait for elements or changes. */
 static bool may_block(const struct command *c, uint32_t argc,
                       const struct bytes *argv)
 {
     struct blocking_call blocking;
 
-    return is_valid(c, argc, argv) &&
-           (c->code == COMMAND_CODE_CHANGES ||
-            blocking_describe(c, argc, argv, &blocking));
+    return c->code == COMMAND_CODE_CHANGES
+               ? changes_may_wait(argc, argv)
+               : blocking_describe(c, argc, argv, &blocking);
 }
 
-/* Whether the command after ONCE and its token may block. */
-static bool once_may_block(uint32_t argc, const struct bytes *argv)
+static bool kills_script(const struct command *c, const struct bytes *argv)
+{
+    return c->code == COMMAND_CODE_SCRIPT && command_is(argv[1], "KILL");
+}
+
+/* Advance argc and argv to the command after ONCE and its token, and return
+ * that command. NULL: a node refuses the request. */
+static const struct command *unwrap_once(uint32_t *argc,
+                                         const struct bytes **argv)
 {
     struct buffer error = {0};
     struct once_call once;
     const struct command *c = NULL;
 
-    if (once_parse(argc, argv, &once, &error) && once.command_at < argc) {
-        argc -= once.command_at;
-        argv += once.command_at;
-        c = command_check_form(argc, argv, &error);
+    if (once_parse(*argc, *argv, &once, &error) && once.command_at < *argc) {
+        *argc -= once.command_at;
+        *argv += once.command_at;
+        c = command_check_form(*argc, *argv, &error);
     }
     buffer_close(&error);
-    return c != NULL && may_block(c, argc, argv);
+    return c != NULL && (c->flags & COMMAND_LOCAL) == 0 ? c : NULL;
 }
 
+/* ONCE always has a stamp. It holds later writes only if its command does. */
 static void classify_plain(struct call *call, uint32_t argc,
                            const struct bytes *argv)
 {
     const struct command *c = call->command;
+    bool writes;
 
     if (c->code == COMMAND_CODE_ONCE) {
         call->is_write = true;
-        call->is_blocking = once_may_block(argc, argv);
+        c = unwrap_once(&argc, &argv);
+    } else {
+        call->is_unrepeatable = call->administers;
+        call->kills_script = kills_script(c, argv);
+    }
+    if (c == NULL) {
         return;
     }
-    call->is_write = command_call_writes(c, argc, argv);
+    writes = command_call_writes(c, argc, argv);
+    call->is_write |= writes;
     call->is_blocking = ((c->categories & CATEGORY_BLOCKING) != 0 ||
                          c->code == COMMAND_CODE_CHANGES) &&
-                        may_block(c, argc, argv);
-    call->holds_writes = !call->is_write || call->is_blocking ||
-                         c->code == COMMAND_CODE_SCRIPT ||
-                         !is_valid(c, argc, argv);
-    call->is_unrepeatable = call->administers;
-    call->kills_script =
-        c->code == COMMAND_CODE_SCRIPT && command_is(argv[1], "KILL");
+                        is_valid(c, argc, argv) && may_block(c, argc, argv);
+    call->holds_writes = !writes || call->is_blocking ||
+                         kills_script(c, argv) || !is_valid(c, argc, argv);
 }
 
 /* Whether the command may remove an element from a queue, which then exists

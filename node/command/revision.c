@@ -111,6 +111,16 @@ bool changes_parse(uint32_t argc, const struct bytes *argv,
     return true;
 }
 
+bool changes_may_wait(uint32_t argc, const struct bytes *argv)
+{
+    struct buffer ignored = {0};
+    struct changes_call call;
+    bool blocks = changes_parse(argc, argv, &call, &ignored) && call.blocks;
+
+    buffer_close(&ignored);
+    return blocks;
+}
+
 bool command_check_changes(uint32_t argc, const struct bytes *argv,
                            struct buffer *reply)
 {

@@ -1,5 +1,5 @@
-/* The condition IFREV, and the arguments of CHANGES. All functions return false
- * after writing an error reply.
+/* The condition IFREV, and the arguments of CHANGES. A function with a `reply`
+ * returns false after writing an error to it.
  *
  * A revision is a number that grows with every change of the store; each key
  * has that of its last change. REVISION returns it, IFREV makes a write depend
@@ -25,5 +25,7 @@ struct changes_call {
 
 bool changes_parse(uint32_t argc, const struct bytes *argv,
                    struct changes_call *out, struct buffer *reply);
+/* Whether a valid call of CHANGES has BLOCK. */
+bool changes_may_wait(uint32_t argc, const struct bytes *argv);
 
 #endif

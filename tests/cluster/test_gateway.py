@@ -30,7 +30,7 @@ class Load(contextlib.AbstractContextManager['Load']):
         self.subscriber = self.connect()
         self.subscriber.call('SUBSCRIBE', 'news')
         steps = [self.count, self.pipeline, self.transact, self.script, self.watch, self.produce,
-                 self.consume, self.listen]
+                 self.consume, self.listen, self.once]
         self.done = {step.__name__: 0 for step in steps}
         self.threads = [threading.Thread(target=self.run, args=(s,), daemon=True) for s in steps]
         for thread in self.threads:
@@ -74,6 +74,12 @@ class Load(contextlib.AbstractContextManager['Load']):
 
     def script(self, c: Connection, n: int) -> tuple[object, object]:
         return c.call('EVAL', 'return redis.call("INCR", KEYS[1])', 1, 's'), n
+
+    def once(self, c: Connection, n: int) -> tuple[object, object]:
+        first = ['ONCE', f'a{n}', 'INCR', 'o']
+        c.send(first, ['INCR', 'o'], first, ['SCRIPT', 'EXISTS', 'x'],
+               ['ONCE', f'b{n}', 'INCR', 'o'])
+        return [c.receive() for _ in range(5)], [3 * n - 2, 3 * n - 1, 3 * n - 2, [0], 3 * n]
 
     def watch(self, c: Connection, n: int) -> tuple[object, object]:
         for _ in range(100):

@@ -10,6 +10,7 @@
 #include "node/command/source.h"
 #include "node/resp/resp.h"
 #include "node/session/queue.h"
+#include "node/session/reads.h"
 #include "node/session/reply.h"
 
 enum {
@@ -138,8 +139,8 @@ static uint64_t put_changes(const struct request *r, struct changes_call *call,
 
 /* Write the reply to CHANGES. If there are no matching changes yet and may_wait
  * is set, write nothing and return false. */
-static bool put_page(struct request *r, struct changes_call *call,
-                     bool may_wait)
+static bool put_page(const struct request *r, struct changes_call *call,
+                     bool may_wait, struct buffer *out)
 {
     uint64_t newest = store_revision(machine_store(r->core->machine));
     uint64_t oldest = changes_of(r->core)->feed.oldest;
@@ -149,12 +150,12 @@ static bool put_page(struct request *r, struct changes_call *call,
     /* Clients cannot read while a backup is being restored. */
     if (store_source(machine_store(r->core->machine)) ==
         STORE_SOURCE_RESTORING) {
-        resp_error(&r->reply, SOURCE_ERROR_RESTORING);
+        resp_error(out, SOURCE_ERROR_RESTORING);
         return true;
     }
     oldest = oldest != 0 ? oldest : newest;
     if (call->after < oldest || call->after > newest || newest == 0) {
-        resp_errorf(&r->reply,
+        resp_errorf(out,
                     "COMPACTED %" PRIu64 " is the oldest revision on this "
                     "node; call REVISION, and read the keys again",
                     oldest);
@@ -165,14 +166,14 @@ static bool put_page(struct request *r, struct changes_call *call,
         return false;
     }
     if (n == UINT64_MAX) {
-        resp_error(&r->reply, "ERR the changes of one revision are too large "
-                              "for a reply; omit WITHVALUES, or use a longer "
-                              "prefix" LIMIT_SUFFIX_REPLY);
+        resp_error(out, "ERR the changes of one revision are too large "
+                        "for a reply; omit WITHVALUES, or use a longer "
+                        "prefix" LIMIT_SUFFIX_REPLY);
     } else {
-        resp_array(&r->reply, 2);
-        resp_integer(&r->reply, (int64_t)call->after);
-        resp_array(&r->reply, n);
-        buffer_move(&r->reply, &changes);
+        resp_array(out, 2);
+        resp_integer(out, (int64_t)call->after);
+        resp_array(out, n);
+        buffer_move(out, &changes);
     }
     buffer_close(&changes);
     return true;
@@ -291,7 +292,7 @@ static void serve(struct core *s, struct watcher *w)
     struct request *r = w->operation.request;
     struct changes_call call = w->call;
 
-    if (!put_page(r, &call, !is_due(w))) {
+    if (!put_page(r, &call, !is_due(w), &r->reply)) {
         make_idle(w);
         w->call = call;
         wait_for_change(w);
@@ -431,7 +432,7 @@ static bool confirmed(struct request *r)
         return false;
     }
     (void)changes_parse(r->argc, r->argv, &call, &r->reply);
-    if (put_page(r, &call, call.blocks)) {
+    if (put_page(r, &call, true, &r->reply)) {
         request_done(r);
         return true;
     }
@@ -448,22 +449,50 @@ static bool confirmed(struct request *r)
     return true;
 }
 
+static bool read_page(struct request *r, struct command_env *env)
+{
+    struct changes_call call;
+
+    (void)env;
+    (void)changes_parse(r->argc, r->argv, &call, &r->session->output);
+    (void)put_page(r, &call, false, &r->session->output);
+    return false;
+}
+
+/* The size of a page is unknown, so a later write waits for the reply. */
+static uint64_t reply_cost(const struct request *r, uint64_t written)
+{
+    (void)r;
+    (void)written;
+    return SESSION_COST_MAX;
+}
+
 static const struct handler restricted_handler = {
     .begin = begin,
     .confirmed = confirmed,
+    .read = read_page,
+    .reply_cost = reply_cost,
 };
 
+/* A call without BLOCK is a read, and shares a barrier with other reads. */
 static void submit(struct session *session, const struct command *command,
                    uint32_t argc, const struct bytes *argv)
 {
-    session_submit_in_line(session, command, REQUEST_LATER,
-                           access_rights(session) != NULL ? &restricted_handler
-                                                          : &changes_handler,
-                           argc, argv);
+    bool may_wait = changes_may_wait(argc, argv);
+    struct request *r = request_new(
+        session, command, may_wait ? REQUEST_LATER : REQUEST_READ,
+        access_rights(session) != NULL ? &restricted_handler : &changes_handler,
+        argc, argv);
+
+    if (r != NULL) {
+        (may_wait ? request_line_up : session_begin_later)(r);
+    }
 }
 
 const struct handler changes_handler = {
     .submit = submit,
     .begin = begin,
     .confirmed = confirmed,
+    .read = read_page,
+    .reply_cost = reply_cost,
 };

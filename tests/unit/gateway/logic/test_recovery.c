@@ -48,6 +48,63 @@ static void test_gateway_write_waits_for_a_certain_error(void **state)
     assert_int_equal(take_requests("DECR"), 1);
 }
 
+/* Whether INCR is sent before the request in front of it is answered. */
+static bool is_pipelined(const char *request)
+{
+    struct caller *c = open_client("");
+
+    caller_input(c, bytes_of(request));
+    caller_input(c, bytes_of("\nINCR n\n"));
+    gateway_check_flush(gateway);
+    return take_requests("INCR") == 1;
+}
+
+static void test_gateway_write_follows_a_request_with_stored_reply(void **state)
+{
+    (void)state;
+    (void)open_client("SET k v\n");
+    put_status(0, LEADS, 1);
+    put_changed("+OK\r\n");
+    assert_true(is_pipelined("ONCE t SET k v"));
+    assert_true(is_pipelined("ONCE t PX 9 EVAL s 0"));
+    assert_true(is_pipelined("SCRIPT LOAD s"));
+    assert_true(is_pipelined("SCRIPT FLUSH"));
+    assert_false(is_pipelined("ONCE t GET k"));
+    assert_false(is_pipelined("ONCE t BLPOP k 0"));
+    assert_false(is_pipelined("ONCE t SET k v EX x"));
+    assert_false(is_pipelined("ONCE t PX 0 SET k v"));
+    assert_false(is_pipelined("ONCE t ONCE u SET k v"));
+    assert_false(is_pipelined("ONCE t SCRIPT KILL"));
+    assert_false(is_pipelined("ONCE t"));
+    assert_false(is_pipelined("SCRIPT KILL"));
+    assert_false(is_pipelined("SCRIPT LOAD"));
+    assert_false(is_pipelined("CHANGES p AFTER 1"));
+}
+
+static void test_gateway_pipelined_once_is_recovered_or_repeated(void **state)
+{
+    struct caller *c = open_client("ONCE t INCR n\nONCE u INCR n\n");
+
+    (void)state;
+    put_status(0, LEADS, 1);
+    put_changed("+OK\r\n");
+    assert_int_equal(take_requests("ONCE"), 2);
+    put_status(1, LEADS, 2);
+    put_stored(0, 1, ":1\r\n");
+    put_changed("+OK\r\n");
+    expect(c, ":1\r\n");
+    assert_int_equal(take_requests("ONCE"), 1);
+}
+
+static void test_gateway_changes_hold_reads_only_with_block(void **state)
+{
+    (void)state;
+    (void)open_client("CHANGES BLOCK AFTER 1\nCHANGES p AFTER 1 BLOCK 0\n"
+                      "CHANGES p AFTER 2\n");
+    put_status(0, LEADS, 1);
+    assert_int_equal(take_requests("CHANGES"), 2);
+}
+
 enum { BATCHES = LEADS | LINK_EXTENDED | LINK_TAKES_BATCHES };
 
 /* Its pipeline is on the link, as one batch. */
@@ -107,6 +164,9 @@ int main(void)
         TEST(test_gateway_info_in_a_recovered_exec_is_repeated),
         TEST(test_gateway_config_set_in_a_recovered_exec_is_unknown),
         TEST(test_gateway_write_waits_for_a_certain_error),
+        TEST(test_gateway_write_follows_a_request_with_stored_reply),
+        TEST(test_gateway_pipelined_once_is_recovered_or_repeated),
+        TEST(test_gateway_changes_hold_reads_only_with_block),
         TEST(test_gateway_select_in_a_recovered_batch_is_restored),
         TEST(test_gateway_select_in_an_unknown_batch_succeeds),
         TEST(test_gateway_select_in_an_overdue_batch_succeeds),

@@ -137,6 +137,26 @@ static void assert_compacted(struct client *c, const char *line)
     expect_prefix(c, "-COMPACTED ");
 }
 
+static void test_changes_without_block_share_a_barrier(void **state)
+{
+    struct node *n = open_revised(state, 0);
+    unsigned n_reads, n_entries;
+
+    run(n->a, "SET p 1", OK);
+    n_reads = n->replica.n_reads;
+    n_entries = n->replica.n_entries;
+    submit(n->a, line_with("CHANGES p AFTER", 0, ""));
+    submit(n->a, line_with("CHANGES p AFTER", 1, ""));
+    submit(n->a, "DEL p");
+    assert_int_equal(n->replica.n_reads, n_reads + 2);
+    assert_int_equal(n->replica.n_entries, n_entries);
+    expect(n->a, "");
+    submit(n->a, line_with("CHANGES p AFTER", 1, ""));
+    settle(n);
+    assert_shows(n->a, "\r\n*0\r\n:1\r\n"); /* the second page, and DEL */
+    assert_shows(n->a, "del");
+}
+
 static void test_changes_outside_the_history_are_refused(void **state)
 {
     struct node *n = open_revised(state, 8192);
@@ -279,6 +299,7 @@ int main(void)
         TEST(test_revision_is_the_condition_of_a_write),
         TEST(test_revision_may_begin_in_a_transaction),
         TEST(test_changes_list_a_prefix_by_pages),
+        TEST(test_changes_without_block_share_a_barrier),
         TEST(test_changes_outside_the_history_are_refused),
         TEST(test_changes_quiet_prefix_outlasts_the_history),
         TEST(test_changes_watcher_ends_with_its_node_or_client),
