@@ -353,6 +353,21 @@ static void test_script_images_are_bounded_and_evicted_by_use(void **state)
         SCRIPT_INVALID);
 }
 
+static void test_script_that_has_not_run_has_no_image(void **state)
+{
+    struct host *h = *state;
+    struct bytes source = bytes_of("return 0"), invalid = bytes_of("?");
+    char sha[SCRIPT_SHA_SIZE + 1];
+
+    script_sha(source, sha);
+    assert_int_equal(
+        script_compile(h->engine, sha, source, &h->callbacks, &h->reply),
+        SCRIPT_DONE);
+    assert_int_equal(
+        script_compile(h->engine, sha, invalid, &h->callbacks, &h->reply),
+        SCRIPT_INVALID);
+}
+
 /* ---- the C stack ---- */
 
 static const char *const deep[][2] = {
@@ -426,6 +441,7 @@ int main(void)
         TEST(test_script_long_reply_is_replaced),
         TEST(test_script_stop_by_host_cannot_be_caught),
         TEST(test_script_images_are_bounded_and_evicted_by_use),
+        TEST(test_script_that_has_not_run_has_no_image),
         TEST(test_script_deep_recursion_fits_the_stack),
     };
 
