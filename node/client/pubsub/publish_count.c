@@ -141,7 +141,9 @@ static bool is_overdue(const struct core *s,
 
 bool publish_count_has_peer(const struct core *s, unsigned slot)
 {
-    return publish_count_of(s)->peers[slot].until_ms > core_now_ms(s);
+    uint64_t until_ms = publish_count_of(s)->peers[slot].until_ms;
+
+    return until_ms != 0 && until_ms > core_now_ms(s);
 }
 
 bool publish_count_has_peers(const struct core *s)
