@@ -60,7 +60,7 @@ static struct {
     uint64_t succeeded_at;
     unsigned n_writes; /* in flight */
     uint64_t n_retries;
-    bool has_written;
+    bool has_written, is_full;
     bool has_abandoned[ENDPOINT_LIST_MAX]; /* by node */
     char first_error[4 * REPLY_TEXT_MAX];
 } load;
@@ -366,6 +366,11 @@ static bool take_reply(struct connection *c, uint64_t now)
                        r->n_text);
             live_note("first error: -%s", load.first_error);
         }
+        if (load.phase == LOAD_FILL && load.options.stops_when_full &&
+            has_code(r, "OOM")) {
+            load.is_full = true;
+            load.phase = LOAD_STOP;
+        }
         op->result = RESULT_REFUSED;
         c->pause_until = now + error_pause_ns;
         finish(c,
@@ -576,6 +581,11 @@ bool load_may_have_written(void)
 bool load_has_abandoned_writes(void)
 {
     return memchr(load.has_abandoned, true, sizeof load.has_abandoned) != NULL;
+}
+
+bool load_is_full(void)
+{
+    return load.is_full;
 }
 
 uint64_t load_count_retries(void)

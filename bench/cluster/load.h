@@ -47,8 +47,9 @@ struct load_options {
     uint64_t pause_ns; /* mean, of a connection after each reply */
     uint64_t seed;
     enum load_retry retry;
-    bool leader_only; /* connect to the leader, not to all nodes */
-    bool has_gateway; /* the only "node" is the gateway of link_setup */
+    bool leader_only;     /* connect to the leader, not to all nodes */
+    bool stops_when_full; /* LOAD_FILL ends at the first -OOM */
+    bool has_gateway;     /* the only "node" is the gateway of link_setup */
 };
 
 enum load_phase {
@@ -77,6 +78,8 @@ bool load_may_have_written(void);
 /* Whether a write has timed out on a node that has served no request since: a
  * frozen node executes it when it resumes. */
 bool load_has_abandoned_writes(void);
+/* Whether stops_when_full has ended LOAD_FILL. */
+bool load_is_full(void);
 /* How often a write was sent again. */
 uint64_t load_count_retries(void);
 /* The first error reply, escaped; NULL: none. */

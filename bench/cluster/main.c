@@ -2,6 +2,7 @@
  * docs/MEASURING.md. */
 #include <errno.h>
 #include <inttypes.h>
+#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/random.h>
@@ -91,6 +92,11 @@ static void fill_and_warm_up(void)
         load_has_writes(&options.load)) {
         live_note("concordkv-bench: every write was refused: %s",
                   load_first_error());
+        exit(EXIT_REFUSED);
+    }
+    if (load_is_full()) {
+        live_note("concordkv-bench: the keys do not fit into the memory of the "
+                  "cluster; lower --keys or --value-bytes");
         exit(EXIT_REFUSED);
     }
     if (is_filled) {
@@ -243,8 +249,19 @@ static void ask_setup(enum setup_time time)
     }
 }
 
+/* A terminal that closes can send several SIGHUP. Together they count as one
+ * SIGTERM, because a second signal would leave the keys. */
+static void hang_up(int number)
+{
+    (void)signal(number, SIG_IGN);
+    if (!clock_interrupted()) {
+        (void)raise(SIGTERM);
+    }
+}
+
 static void delete_keys(void)
 {
+    (void)signal(SIGHUP, SIG_IGN);
     if (has_keys && load_has_abandoned_writes() &&
         !monitor_is_healthy(now_ns())) {
         live_note(
@@ -338,7 +355,10 @@ int main(int argc, char **argv)
     has_storage = question == MONITOR_INFO && !options.no_watch;
     ask_setup(SETUP_START);
     start_monitor(question);
-    has_keys = options.cluster == NULL;
+    has_keys = options.load.stops_when_full = options.cluster == NULL;
+    if (signal(SIGHUP, SIG_IGN) != SIG_IGN) { /* nohup ignores it */
+        (void)signal(SIGHUP, hang_up);
+    }
     (void)atexit(delete_keys); /* if the run ends early */
     load_open(&options.load,
               options.load.has_gateway ? &options.gateway : &options.nodes,

@@ -14,7 +14,7 @@ import unittest
 import xml.etree.ElementTree as tree
 from pathlib import Path
 
-from testbed import WAIT_S, Cluster, Ctl, Gateway
+from testbed import WAIT_S, Cluster, Ctl, Gateway, until
 
 BENCH = Path(sys.argv.pop(1)).resolve()
 CTL = BENCH.with_name('concordctl')
@@ -155,6 +155,37 @@ class Running(unittest.TestCase):
         self.assertEqual(self.ctl('exec', 'DBSIZE'), '21\n')
         bench.terminate()
         self.finish(bench, 2, 'interrupted')
+
+    def test_hangup_deletes_the_keys(self):
+        self.addCleanup(signal.signal, signal.SIGHUP, signal.signal(signal.SIGHUP, signal.SIG_DFL))
+        bench = self.begin('--duration', '1h')
+        self.await_line(bench, 'measuring')
+        for _ in range(200):  # a repeated signal must not stop the deletion
+            bench.send_signal(signal.SIGHUP)
+            time.sleep(0.001)
+        self.finish(bench, 2, 'interrupted')
+
+    def test_hangup_under_nohup_is_ignored(self):
+        self.addCleanup(signal.signal, signal.SIGHUP, signal.signal(signal.SIGHUP, signal.SIG_IGN))
+        bench = self.begin('--duration', '1s')
+        self.await_line(bench, 'measuring')
+        bench.send_signal(signal.SIGHUP)
+        self.finish(bench, 0)
+
+    def test_full_memory_ends_the_first_writes(self):
+        def count_refusals():
+            return sum(map(int, re.findall(r'errorstat_OOM:count=(\d+)', ''.join(
+                self.ctl('--direct exec INFO errorstats', at=[node])
+                for node in self.cluster.nodes))))
+
+        self.addCleanup(until, lambda: all(
+            'maxmemory_human:1.00M' not in self.ctl('--direct exec INFO memory', at=[node])
+            for node in self.cluster.nodes))
+        self.addCleanup(self.ctl, 'config set memory-max 0')
+        self.ctl('config set memory-max 1m')
+        before = count_refusals()
+        self.finish(self.begin('--keys', '5000', '--value-bytes', '10k'), 3, 'do not fit')
+        self.assertIn(count_refusals() - before, range(1, 13))  # those that were in flight
 
     def test_node_that_is_frozen_at_the_end_fails_the_run(self):
         bench = self.begin('--until-stopped', '--mix', 'set=1', '--timeout', '2s')
