@@ -179,6 +179,7 @@ int verb_leader_transfer(const struct invocation *in)
         return verb_fail_call(in, code, &info);
     }
     uint64_t from = view.nodes[view.leader].info.node_id;
+    uint64_t term = view.nodes[view.leader].info.term;
     client_init(&client, &in->endpoints, false);
     code =
         client_call(&client, CLIENT_WRITE, &command, deadline, &reply, &info);
@@ -188,10 +189,12 @@ int verb_leader_transfer(const struct invocation *in)
      */
     bool stays = code == EXIT_CODE_REFUSED &&
                  strstr(info.message, "is already the leader") != NULL;
-    /* Even if the outcome is unknown, the nodes show it. */
-    if (stays || code == EXIT_CODE_OK ||
-        (code == EXIT_CODE_UNKNOWN && wanted != from)) {
-        code = cluster_wait_leader(&in->endpoints, wanted == from ? 0 : from,
+    /* The nodes show the outcome if it is unknown, or that of another call. */
+    bool is_open = code == EXIT_CODE_UNKNOWN ||
+                   (code == EXIT_CODE_REFUSED &&
+                    strstr(info.message, "already in progress") != NULL);
+    if (stays || code == EXIT_CODE_OK || (is_open && wanted != from)) {
+        code = cluster_wait_leader(&in->endpoints, wanted == from ? 0 : term,
                                    deadline, &view, &info);
     }
     if (code != EXIT_CODE_OK) {
@@ -199,6 +202,12 @@ int verb_leader_transfer(const struct invocation *in)
     }
     uint64_t elected = view.nodes[view.leader].info.node_id;
     code = print_leader(in, &view);
+    /* In a later term, another call can have moved the leadership back. */
+    if (wanted == 0 && elected == from &&
+        view.nodes[view.leader].info.term == term + 1) {
+        return verb_fail(EXIT_CODE_REFUSED,
+                         "node %" PRIu64 " was elected again; retry", from);
+    }
     return wanted == 0 || elected == wanted
                ? code
                : verb_fail(EXIT_CODE_REFUSED,

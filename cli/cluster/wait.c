@@ -53,7 +53,7 @@ static void explain_missing_leader(const struct cluster_view *view,
 }
 
 int cluster_wait_leader(const struct endpoint_list *endpoints,
-                        uint64_t except_id, int64_t deadline_ms,
+                        uint64_t after_term, int64_t deadline_ms,
                         struct cluster_view *view, struct err_info *info)
 {
     int code = EXIT_CODE_OK;
@@ -63,12 +63,13 @@ int cluster_wait_leader(const struct endpoint_list *endpoints,
             return EXIT_CODE_REFUSED;
         }
         if (view->leader >= 0 &&
-            view->nodes[view->leader].info.node_id != except_id) {
+            (after_term == 0 ||
+             view->nodes[view->leader].info.term > after_term)) {
             return EXIT_CODE_OK;
         }
         if (view->leader >= 0) {
             err_set(info, ERR_AGAIN, "node %" PRIu64 " is still the leader",
-                    except_id);
+                    view->nodes[view->leader].info.node_id);
         } else {
             explain_missing_leader(view, info);
         }

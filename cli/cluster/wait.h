@@ -6,11 +6,11 @@
 
 enum { CLUSTER_POLL_MS = 100 };
 
-/* Wait until a node other than except_id (0: any node) is the leader. Returns
+/* Wait until a node leads in a term above after_term (0: any). Returns
  * an exit code: OK, INTERRUPTED or UNREACHABLE. view is the last one of
  * cluster_view_ask_leader. */
 int cluster_wait_leader(const struct endpoint_list *endpoints,
-                        uint64_t except_id, int64_t deadline_ms,
+                        uint64_t after_term, int64_t deadline_ms,
                         struct cluster_view *view, struct err_info *info);
 
 struct cluster_wait {

@@ -52,6 +52,17 @@ class Leadership(unittest.TestCase):
             until(lambda: str(high.call('CLUSTER', 'SHARDS')).count('online') == 3, 'all are ready')
             self.assertIn(first.address, c.ctl('leader transfer'))
 
+    def test_equal_requests_at_the_same_moment_all_succeed(self):
+        with Cluster(CTL, PROGRAM, 3, *STEADY) as c:
+            c.start()
+            for names_node in 5 * (True, False):
+                c.ctl('wait-healthy')
+                first = c.leader()
+                other = next(node for node in c.nodes if node is not first)
+                words = [other.number] if names_node else []
+                for call in [c.ctl.start('leader transfer', *words) for _ in range(6)]:
+                    self.assertIn(other.address if names_node else '', c.ctl.finish(call).stdout)
+
     def test_no_node_is_ready_while_nothing_commits(self):
         with Cluster(CTL, PROGRAM, 3, *STEADY) as c:
             members = ','.join(
