@@ -110,6 +110,15 @@ static int add(const char *address, struct member *new)
     return member_call_add(&call, new);
 }
 
+static void print_json(uint64_t id, const char *role)
+{
+    struct json_writer w = json_writer(stdout);
+    json_open(&w, NULL, '{');
+    json_uint(&w, "node_id", id);
+    json_text(&w, "role", role);
+    json_close(&w, '}');
+}
+
 int verb_member_add(const struct invocation *in)
 {
     const char *address = in->n_args > 0 ? in->args[0] : NULL;
@@ -120,7 +129,10 @@ int verb_member_add(const struct invocation *in)
     }
     member_call_init(&call, in);
     code = add(address, &new);
-    if (code == EXIT_CODE_OK && strcmp(new.role, "voter") == 0) {
+    bool is_voter = strcmp(new.role, "voter") == 0;
+    if (code == EXIT_CODE_OK && verb_wants_json(in)) {
+        print_json(new.id, is_voter ? "voter" : "learner");
+    } else if (code == EXIT_CODE_OK && is_voter) {
         printf("node %" PRIu64 " is a voter already\n", new.id);
     } else if (code == EXIT_CODE_OK) {
         printf("node %" PRIu64 " is a learner; make it a voter with "
@@ -130,8 +142,8 @@ int verb_member_add(const struct invocation *in)
     return member_call_finish(&call, code);
 }
 
-/* Run a step for the member that the first argument names. */
-static int change_one(const struct invocation *in,
+/* Run the step that gives this role to the member of the first argument. */
+static int change_one(const struct invocation *in, const char *role,
                       int (*step)(struct member_call *c, uint64_t id))
 {
     uint64_t id;
@@ -140,7 +152,11 @@ static int change_one(const struct invocation *in,
         return code;
     }
     member_call_init(&call, in);
-    return member_call_finish(&call, step(&call, id));
+    code = step(&call, id);
+    if (code == EXIT_CODE_OK && verb_wants_json(in)) {
+        print_json(id, role);
+    }
+    return member_call_finish(&call, code);
 }
 
 static int demote(struct member_call *c, uint64_t id)
@@ -172,15 +188,15 @@ static int remove_member(struct member_call *c, uint64_t id)
 
 int verb_member_promote(const struct invocation *in)
 {
-    return change_one(in, member_call_promote);
+    return change_one(in, "voter", member_call_promote);
 }
 
 int verb_member_demote(const struct invocation *in)
 {
-    return change_one(in, demote);
+    return change_one(in, "learner", demote);
 }
 
 int verb_member_remove(const struct invocation *in)
 {
-    return change_one(in, remove_member);
+    return change_one(in, "removed", remove_member);
 }

@@ -3,6 +3,7 @@
 absolute paths are replaced. Arguments: concordctl concordkv."""
 import contextlib
 import http.client
+import json
 import os
 import re
 import signal
@@ -17,6 +18,7 @@ CTL, PROGRAM = take_programs()
 WAIT_S = 120
 PORT = free_range(14)
 IN_THE_IMAGE = ['grow']  # test_growth.py runs it
+NO_RESULT = ['lock', 'completion']  # the output is that of a program, or a script
 # Verbs, with a pattern of their output. A function prepares the next one. Verbs that are missing
 # here run at the place of `...`.
 STORY = [
@@ -69,10 +71,10 @@ class Examples(unittest.TestCase):
             self.assertRegex(address, r'^127\.0\.0\.1:\d{5}$', 'add it to the replacements')
         return line
 
-    def start(self, line):
+    def start(self, line, stdout=None):
         log = self.enterContext(tempfile.NamedTemporaryFile('a'))
         process = subprocess.Popen(['sh', '-c', 'exec ' + line], env=self.env, cwd=self.dir,
-                                   stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+                                   stdin=subprocess.DEVNULL, stdout=stdout or log, stderr=log)
         self.addCleanup(process.wait)
         self.addCleanup(process.kill)
         return process, Path(log.name)
@@ -91,6 +93,25 @@ class Examples(unittest.TestCase):
             codes.append(128 + signal.SIGINT)
         self.assertIn(process.wait(WAIT_S), codes, f'{line}\n{log.read_text()}')
         self.assertRegex(log.read_text(), re.compile(pattern or '^', re.M), line)
+
+    def run_for_json(self, verb, line, pattern):
+        """Each line of the output must be JSON, and there must be one."""
+        if verb in NO_RESULT:
+            self.run_line(line, pattern)
+            return
+        out = self.enterContext(tempfile.NamedTemporaryFile('a'))
+        line = line.replace('concordctl', 'concordctl --output json', 1).replace(' --address', '')
+        process, log = self.start(line + (' <<END\nPING\nEND' if verb == 'shell' else ''), out)
+        if re.search('[- ]watch|subscribe', line):
+            def has_output():
+                inline(PORT, 'SET config:a b', 'PUBLISH news a', 'PUBLISH news:a b')
+                return Path(out.name).read_text()
+            until(has_output, line, WAIT_S)
+            process.send_signal(signal.SIGINT)
+        self.assertIn(process.wait(WAIT_S), [3] if verb == 'doctor' else [0, 128 + signal.SIGINT],
+                      f'{line}\n{log.read_text()}')
+        with self.subTest(line):
+            self.assertTrue([json.loads(row) for row in Path(out.name).read_text().splitlines()])
 
     def start_node(self, options):
         process, log = self.start(f'concordkv {options}')
@@ -146,7 +167,7 @@ class Examples(unittest.TestCase):
         node.terminate()
         self.assertEqual(node.wait(WAIT_S), 0)
 
-    def test_examples_of_concordctl_succeed(self):
+    def run_story(self, run):
         listing = help_of(CTL).split('\n\ncommon options:')[0]
         verbs = re.findall(r'^  ([a-z-]+(?: [a-z]+)?)  ', listing, re.M)
         named = [step[0] for step in STORY if isinstance(step, tuple)]
@@ -161,7 +182,13 @@ class Examples(unittest.TestCase):
                 continue
             example = re.search(r'^example:\n  (.*)', help_of(CTL, *step[0].split()), re.M)[1]
             self.assertTrue(example.startswith(f'concordctl {step[0]}'), example)
-            self.run_line(self.local(example), step[1])
+            run(step[0], self.local(example), step[1])
+
+    def test_examples_of_concordctl_succeed(self):
+        self.run_story(lambda verb, line, pattern: self.run_line(line, pattern))
+
+    def test_every_verb_prints_json(self):
+        self.run_story(self.run_for_json)
 
     def test_example_of_concordkv_starts(self):
         example = re.search(r'^  concordkv ((?:.*\\\n)*.*)', help_of(PROGRAM), re.M)[1]
