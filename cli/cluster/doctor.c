@@ -2,6 +2,7 @@
  * them, and prints the findings and notes. */
 #include "cli/cluster/doctor.h"
 
+#include <inttypes.h>
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
@@ -220,6 +221,25 @@ static void print_shared_machine(struct doctor *d,
     print_note(d, note);
 }
 
+/* This is no finding, because a node cannot see whether the settings for its
+ * next start have the change too. */
+static void print_changed_options(struct doctor *d)
+{
+    char note[sizeof d->changed_options[0] + ERR_MESSAGE_MAX];
+
+    for (size_t i = 0; i < d->view.n_nodes; i++) {
+        if (d->changed_options[i][0] != '\0') {
+            (void)snprintf(note, sizeof note,
+                           "since its start, node %" PRIu64 " has changed %s; "
+                           "a restart undoes that, unless you change its "
+                           "settings too",
+                           d->view.nodes[i].info.node_id,
+                           d->changed_options[i]);
+            print_note(d, note);
+        }
+    }
+}
+
 int verb_doctor(const struct invocation *in)
 {
     static struct doctor d; /* large */
@@ -249,6 +269,7 @@ int verb_doctor(const struct invocation *in)
     if (explain_change(cluster_view_witness(&d.view), note)) {
         print_note(&d, note);
     }
+    print_changed_options(&d);
     print_note(&d, d.backup_note);
     print_note(&d, d.gateway_note);
     for (size_t i = 0; i < ENDPOINT_LIST_MAX; i++) {

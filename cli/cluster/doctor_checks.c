@@ -185,6 +185,9 @@ static void check_options(struct doctor *d)
     bool can_compare =
         strcmp(d->node->info.version, d->first->info.version) == 0;
 
+    info_text(d->info->str, "changed_options",
+              d->changed_options[d->node - d->view.nodes],
+              sizeof d->changed_options[0]);
     for (size_t i = 0; can_compare && i + 1 < d->config->elements; i += 2) {
         const char *name = d->config->element[i]->str;
         const char *own = d->config->element[i + 1]->str;

@@ -48,6 +48,8 @@ struct doctor {
     bool is_backup_doubtful;
     /* Facts that may be intended, and so are no findings; NULL: none. */
     const char *backup_note, *gateway_note;
+    /* The field changed_options of INFO, by index in the view. */
+    char changed_options[2 * ENDPOINT_LIST_MAX][4 * INFO_TEXT_MAX];
     struct doctor_machine machines[ENDPOINT_LIST_MAX];
 };
 

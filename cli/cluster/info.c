@@ -27,7 +27,7 @@ const char *info_role_name(enum info_role role)
 
 bool info_has(const struct node_info *info, enum info_number number)
 {
-    return (info->present & (1u << number)) != 0;
+    return (info->present & (UINT64_C(1) << number)) != 0;
 }
 
 uint64_t info_number_value(const struct node_info *info,
@@ -137,7 +137,7 @@ void info_parse(struct node_info *info, const char *reply)
         info_text(reply, numbers[i].name, value, sizeof(value));
         if (text_parse_count(value, 0, UINT64_MAX, &v) == 0) {
             memcpy((char *)info + numbers[i].offset, &v, sizeof(v));
-            info->present |= 1u << i;
+            info->present |= UINT64_C(1) << i;
         }
     }
     info_text(reply, "clock_offset_ms", value, sizeof(value));

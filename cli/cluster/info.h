@@ -37,6 +37,9 @@
     X(install_total, "snapshot_install_bytes_total")                           \
     X(keys, "keys")                                                            \
     X(memory_bytes, "used_memory_rss")                                         \
+    X(memory_max, "maxmemory")                                                 \
+    X(own_memory_max, "maxmemory_own")                                         \
+    X(memory_stage, "maxmemory_stage")                                         \
     X(change_from, "raft_leader_change_from")                                  \
     X(change_age_s, "raft_leader_change_age_s")                                \
     X(failures_tolerated, "raft_failures_tolerated")                           \
@@ -76,7 +79,7 @@ struct info_voter {
 };
 
 struct node_info {
-    uint32_t present; /* bit (1 << INFO_<field>) for each number found */
+    uint64_t present; /* bit (1 << INFO_<field>) for each number found */
     enum info_role role;
     enum info_divergence divergence;
 #define INFO_FIELD(field, name) uint64_t field;

@@ -197,6 +197,13 @@ static void find_warnings(struct verdict *v, const struct cluster_node *node,
             "; delete keys, or free or add disk space",
             info->node_id);
     }
+    /* The lowest limit of the voters holds on all nodes, so name its node. */
+    if (info->memory_stage != 0 && info->own_memory_max <= info->memory_max) {
+        add(v, FINDING_WARNING, "memory", node,
+            "the memory is full on node %" PRIu64
+            "; delete keys, or add memory and raise --memory-max",
+            info->node_id);
+    }
     if (explain_sickness(voter, text)) {
         bool leads = voter->id == witness->leader_id;
         bool may_be_far = !leads && strcmp(voter->sickness, "link") == 0;

@@ -121,6 +121,7 @@ static void fill_process(struct daemon *d, uint64_t leader,
         leader != 0 ? transport_client_address(d->transport, leader) : NULL;
     p->cluster_id = d->self.cluster_id;
     p->run_id = d->run_id;
+    p->changed_options = d->changed_options;
     p->pid = (uint64_t)getpid();
     if (address_parse(c->listen_client, &address, NULL) == 0) {
         p->port = strtoull(address.port, NULL, 10);

@@ -65,6 +65,9 @@ int mallctl(const char *name, void *old, size_t *old_size, void *new,
 struct daemon {
     uv_loop_t loop;
     struct config *config;
+    struct config first_config; /* as it was at the start */
+    /* The names of the options that differ from it, separated by commas. */
+    char changed_options[CONFIG_TEXT_MAX];
     struct data_dir dir;
     struct raftlog_mark log_mark;
     enum daemon_phase phase;

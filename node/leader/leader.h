@@ -111,6 +111,8 @@ uint64_t leader_clock(struct leader *l);
 
 /* For oom_refuses. It includes the queued writes only while this node leads. */
 struct oom_memory leader_memory(const struct leader *l);
+/* The limit that this node sends to its peers; 0: none. */
+uint64_t leader_own_memory_max(const struct leader *l);
 /* Lower memory_max until the next call, so that the data can grow by at most
  * free_bytes. Fragmentation and buffers take memory that it does not count.
  * Above that limit, the workers of job queues can add at most last_bytes. */

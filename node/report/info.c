@@ -52,6 +52,7 @@ static void put_server(struct report *r, const struct info_facts *f)
     report_number(r, "uptime_in_seconds", p->uptime_ms / 1000, "uptime_seconds",
                   "Time since the start.");
     report_field(r, "uptime_in_days", p->uptime_ms / 86400000);
+    report_text(r, "changed_options", p->changed_options);
 }
 
 static void put_clients(struct report *r, const struct info_facts *f)

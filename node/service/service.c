@@ -536,6 +536,7 @@ void service_describe(struct service *service,
         facts.lua_bytes = leader_lua_bytes(s->leader);
         facts.leader_silence_ms = replica_leader_silence_ms(s->replica);
         facts.memory_max = leader_memory(s->leader).max;
+        facts.own_memory_max = leader_own_memory_max(s->leader);
         facts.oom = oom_status(leader_memory(s->leader));
         facts.upgrade = &s->upgrade;
         replica_compaction(s->replica, &compaction);

@@ -5,6 +5,7 @@ import codecs
 import contextlib
 import json
 import os
+import re
 import subprocess
 import time
 import unittest
@@ -166,6 +167,35 @@ class Doctor(unittest.TestCase):
         until(lambda: int(c.ctl('exec INFO').split('tls_certificate_expiry_time:')[1][:10]) <
               time.time() + 7 * 86400, 'the metric has the shorter life')
         self.assertEqual(self.certify(3), '')
+
+    def test_what_a_restart_undoes_is_named(self):
+        c = self.enterContext(Cluster(CTL, PROGRAM, 3, *SMALL_LOG, '--memory-max', '1m',
+                                      '--election-timeout-ms', '2s')).start()
+        leader = c.leader()
+        follower = next(node for node in c.nodes if node is not leader)
+
+        def changes():
+            notes = json.loads(c.ctl.run('doctor -o json', code=3, at=[leader]).stdout)['notes']
+            return dict(re.findall(r'node (\d) has changed (\S+); a restart', '\n'.join(notes)))
+
+        self.assertEqual(changes(), {})
+        c.ctl('config set maxmemory 16m')
+        follower.call('CONFIG', 'SET', 'sync', 'batch')
+        raised = {str(node.number): 'memory-max' for node in c.nodes}
+        self.assertEqual(changes(), {**raised, str(follower.number): 'sync,memory-max'})
+        follower.call('CONFIG', 'SET', 'sync', 'always')
+        self.assertEqual(changes(), raised)
+
+        until(lambda: all(int(node.info()['maxmemory']) > 1 << 20 for node in c.nodes))
+        leader.call('SET', 'large', 'x' * (2 << 20))
+        self.assertNotIn('memory', c.ctl.run('wait-healthy').stderr)
+        follower.stop()
+        follower.start()
+        for _ in 'at once', 'when all nodes have the low limit':
+            self.assertEqual(re.findall(r'warning: the memory is full on node (\d)',
+                                        c.ctl.run('wait-healthy').stderr), [str(follower.number)])
+            until(lambda: leader.info()['maxmemory_stage'] != '0')
+        self.assertNotIn(str(follower.number), changes())
 
     def test_pilot_is_not_ready(self):
         c = self.enterContext(Cluster(CTL, PROGRAM, 2, *SMALL_LOG, '--listen-http', '',
