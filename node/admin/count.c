@@ -1,11 +1,5 @@
-/* CLUSTER COUNTKEYSINSLOT: visits all keys, COUNT_SLICE_KEYS per poll.
- *
- * There is no index of keys by slot: nothing else needs one, and every write
- * would have to update it. A poll continues after the last key of the previous
- * one, and the polls of all clients share the step budget of a loop iteration.
- * The count has the guarantees of SCAN: keys that exist throughout are counted
- * once, and keys added or deleted during the count may be included. Expired
- * keys are counted until they are deleted. */
+/* CLUSTER COUNTKEYSINSLOT. If the store has no counts, each poll lets it visit
+ * COUNT_SLICE_KEYS, within the step budget of a loop iteration. */
 #include "node/admin/count.h"
 
 #include "node/admin/sentinel.h"
@@ -15,14 +9,15 @@
 #include "node/resp/resp.h"
 #include "node/session/core.h"
 #include "node/session/queue.h"
+#include "node/store/slots.h"
 
 enum { COUNT_SLICE_KEYS = 32 * 1024 }; /* keys visited per poll */
+
+_Static_assert((int)KEY_SLOTS == STORE_SLOTS, "each slot needs a count");
 
 struct count {
     struct operation operation;
     unsigned slot;
-    int64_t n;
-    struct store_item *last; /* last visited, a reference; or NULL */
 };
 
 static struct count *count_of(struct operation *o)
@@ -30,41 +25,14 @@ static struct count *count_of(struct operation *o)
     return (struct count *)o;
 }
 
-struct slice {
-    struct count *count;
-    struct store_item *last; /* borrowed; NULL: none visited */
-    unsigned n_visited;
-    bool more;
-};
-
-static bool count_key(void *ctx, struct store_item *item)
-{
-    struct slice *slice = ctx;
-    struct count *c = slice->count;
-    if (slice->n_visited == COUNT_SLICE_KEYS) {
-        slice->more = true;
-        return false;
-    }
-    slice->n_visited++;
-    slice->last = item;
-    c->n += key_slot(store_item_key(item)) == c->slot;
-    return true;
-}
-
-static void count_cleanup(struct operation *o)
-{
-    if (count_of(o)->last != NULL) {
-        store_item_unref(count_of(o)->last);
-        count_of(o)->last = NULL;
-    }
-}
-
 static void count_poll(struct operation *o)
 {
     struct core *s = o->request->core;
-    struct count *c = count_of(o);
-    struct slice slice = {c, NULL, 0, false};
-    struct bytes after = {NULL, 0};
+    struct slots_query q = {.slot_of = key_slot,
+                            .db = o->request->db,
+                            .slot = count_of(o)->slot,
+                            .n_visited_max = COUNT_SLICE_KEYS};
+    int rc;
     if (replica_is_loading(s->replica)) {
         resp_error(
             &o->request->reply,
@@ -76,20 +44,17 @@ static void count_poll(struct operation *o)
         operation_due(o, core_now_ms(s));
         return;
     }
-    if (c->last != NULL) {
-        after = store_item_key(c->last);
-    }
-    store_visit(machine_store(s->machine), o->request->db, after, count_key,
-                &slice);
-    core_charge_work(s, (uint64_t)slice.n_visited * COMMAND_VISIT_STEPS);
-    if (slice.more) {
-        store_item_ref(slice.last);
-        count_cleanup(o);
-        c->last = slice.last;
+    rc = slots_count(machine_store(s->machine), &q);
+    core_charge_work(s, q.n_visited * COMMAND_VISIT_STEPS);
+    if (rc == ERR_BUSY) {
         operation_due(o, core_now_ms(s));
         return;
     }
-    resp_integer(&o->request->reply, c->n);
+    if (rc == 0) {
+        resp_integer(&o->request->reply, (int64_t)q.n_keys);
+    } else {
+        resp_error(&o->request->reply, "ERR out of memory");
+    }
     operation_done(o);
 }
 
@@ -101,8 +66,8 @@ static void count_begin(struct request *r)
         request_error(r, "ERR value is not an integer or out of range");
     } else if (slot < 0 || slot >= KEY_SLOTS) {
         request_error(r, "ERR Invalid slot");
-    } else if ((o = operation_new(r, sizeof(struct count), count_poll,
-                                  count_cleanup)) != NULL) {
+    } else if ((o = operation_new(r, sizeof(struct count), count_poll, NULL)) !=
+               NULL) {
         count_of(o)->slot = (unsigned)slot;
         count_poll(o);
     }

@@ -15,15 +15,16 @@ enum {
 /* A database. */
 struct store_db {
     struct tree tree;
-    struct checksum128 hash; /* sum of the hashes of the items */
-    struct tree expiry;      /* index of the keys that expire, by time */
-    uint64_t expiry_sum;     /* of all expiries, mod 2^64 */
-    uint64_t n_unindexed;    /* expiries that store_end_base has yet to add */
-    struct tree timed;       /* index of the hashes, by head.first_ms */
-    struct tree marks;       /* index of the marks (mark.c), by number */
-    uint64_t data_bytes;     /* of keys and values */
-    unsigned viewed_as;      /* its number when the view was opened */
-    uint32_t swapped_epoch;  /* of the last store_swap that has moved it */
+    struct checksum128 hash;   /* sum of the hashes of the items */
+    struct tree expiry;        /* index of the keys that expire, by time */
+    uint64_t expiry_sum;       /* of all expiries, mod 2^64 */
+    uint64_t n_unindexed;      /* expiries that store_end_base has yet to add */
+    struct tree timed;         /* index of the hashes, by head.first_ms */
+    struct tree marks;         /* index of the marks (mark.c), by number */
+    struct slot_counts *slots; /* see slots.h; or NULL */
+    uint64_t data_bytes;       /* of keys and values */
+    unsigned viewed_as;        /* its number when the view was opened */
+    uint32_t swapped_epoch;    /* of the last store_swap that has moved it */
     /* An item without a value for each key that was deleted in this epoch; it
      * may exist again. */
     struct tree deleted;
@@ -233,6 +234,12 @@ void index_remove(struct store *s, struct tree *index, struct bytes key,
 struct store_item *index_find(const struct tree *index, uint64_t number);
 /* The first item with at least this number; or NULL. */
 struct store_item *index_find_from(const struct tree *index, uint64_t number);
+
+/* ---- slots.c ---- */
+
+/* A key is added (1) or deleted (-1). db->slots must not be NULL. */
+void slots_update(struct store_db *db, struct bytes key, int difference);
+void slots_discard(struct store_db *db);
 
 /* ---- mark.c. Keys that are no marks are ignored. ---- */
 

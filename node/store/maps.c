@@ -50,6 +50,7 @@ void store_free(struct store *s)
         tree_discard(&s->dbs[i].order, &s->garbage);
         tree_discard(&s->dbs[i].dropped, &s->garbage);
         expiry_index_clear(s, &s->dbs[i]);
+        slots_discard(&s->dbs[i]);
     }
     free(s->element_key.data);
     free(s->order_key.data);
@@ -79,6 +80,7 @@ static void clear_map(struct store *s, struct store_db *db)
     s->counts.data_bytes -= db->data_bytes;
     db->data_bytes = 0;
     expiry_index_clear(s, db);
+    slots_discard(db);
     tree_discard(&db->marks, &s->garbage);
     tree_discard(&db->movable, &s->garbage);
     tree_discard(&db->order, &s->garbage);

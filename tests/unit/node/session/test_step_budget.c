@@ -148,10 +148,10 @@ static void test_step_budget_count_goes_on_where_it_was(void **state)
     static const struct bytes first = {(const uint8_t *)"{3560}000000", 12};
     struct node *n = open_with_keys(state, 4 * N_KEYS);
     submit(n->a, "CLUSTER COUNTKEYSINSLOT 0");
-    /* What was counted stays so. */
     assert_int_equal(store_delete(n->replica.machine->store, 0, first), 0);
-    run_turns(n);
-    expect(n->a, ":40000\r\n");
+    assert_true(run_turns(n) > 0);
+    expect(n->a, ":39999\r\n");
+    say(n->a, "CLUSTER COUNTKEYSINSLOT 0", ":39999\r\n");
 }
 
 static void test_step_budget_count_ends_with_its_client(void **state)
