@@ -47,23 +47,37 @@ static void *heap_alloc(size_t size)
     return data;
 }
 
-void *memory_alloc(size_t size)
+/* A mapping for memory_free. NULL: use the heap, which may have the addresses
+ * under ulimit -v. */
+static void *mapped_alloc(size_t size, int advice)
 {
     size_t *head, total = MEMORY_HEAD_BYTES + size;
 
     if (size < MEMORY_LARGE_BYTES || size > MAPPED_BYTES_MAX ||
         memory_mapped_bytes() > MAPPED_BYTES_MAX - size || !has_large_pages()) {
-        return heap_alloc(size);
+        return NULL;
     }
     total += (0 - total) % (size_t)sysconf(_SC_PAGESIZE);
     head = memory_map_aligned(total);
-    if (head == NULL) { /* under ulimit -v, the heap may have the addresses */
-        return heap_alloc(size);
+    if (head == NULL) {
+        return NULL;
     }
-    memory_prefer_large_pages(head, total);
+    (void)madvise(head, total, advice);
     *head = total;
     __atomic_add_fetch(&mapped_bytes, total, __ATOMIC_RELAXED);
     return (char *)head + MEMORY_HEAD_BYTES;
+}
+
+void *memory_alloc(size_t size)
+{
+    void *data = mapped_alloc(size, MADV_HUGEPAGE);
+
+    return data != NULL ? data : heap_alloc(size);
+}
+
+void *memory_alloc_sparse(size_t size)
+{
+    return mapped_alloc(size, MADV_NOHUGEPAGE);
 }
 
 void memory_free(void *data)

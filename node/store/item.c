@@ -229,6 +229,24 @@ struct store_item *store_item_copy(struct bytes key,
     return item;
 }
 
+struct store_item *store_item_extended(struct bytes old, size_t offset,
+                                       struct bytes part)
+{
+    struct value *v = value_new(old.size > 0 ? old : bytes_of(""));
+    struct store_item *item = NULL;
+
+    assert(offset + part.size > STORE_ITEM_INLINE_MAX);
+    if (v != NULL && value_write(&v, &old.size, offset, part, 1) == 0) {
+        item = item_alloc(bytes_of(""), old.size, STORE_STRING, 0, 0, 0);
+    }
+    if (item != NULL) {
+        item_set_large(item, v);
+    } else if (v != NULL) {
+        value_unref(v);
+    }
+    return item;
+}
+
 bool store_item_overwrite(struct store_item *item, struct bytes value,
                           uint8_t type, uint64_t expire_ms, uint64_t revision)
 {

@@ -47,6 +47,10 @@ struct store_item *store_item_copy(struct bytes key,
                                    const struct store_item *from, uint8_t type,
                                    uint64_t expire_ms, uint32_t epoch,
                                    uint64_t revision);
+/* A string without a key, for store_copy: `old` after value_write. The part
+ * must end above STORE_ITEM_INLINE_MAX. */
+struct store_item *store_item_extended(struct bytes old, size_t offset,
+                                       struct bytes part);
 /* Replace the value in place. False, and unchanged, if the new size needs
  * another allocation. The store must hold the only reference. value may belong
  * to item. */

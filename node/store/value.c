@@ -5,8 +5,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/store/store.h"
 #include "util/err.h"
 #include "util/memory.h"
+#include "util/number.h"
 
 /* MEMORY USAGE reports the space, and old entries hash their replies. */
 _Static_assert(sizeof(struct value) == 24,
@@ -35,6 +37,27 @@ static struct checksum128 hash_chunks(const uint8_t *data, size_t size,
         size_t left = size - i * VALUE_CHUNK;
         hash_add(&sum, checksum128(data + i * VALUE_CHUNK,
                                    left < VALUE_CHUNK ? left : VALUE_CHUNK, i));
+    }
+    return sum;
+}
+
+/* The sum over the complete chunks of zeros before the chunk `end`. */
+static struct checksum128 hash_zeros(size_t end)
+{
+    enum { GROUP = 64, N_GROUPS = STORE_VALUE_MAX / VALUE_CHUNK / GROUP + 1 };
+    static const uint8_t zeros[VALUE_CHUNK];
+    /* sums[i] is the result for i * GROUP, if i is at most n_known. */
+    static __thread struct checksum128 sums[N_GROUPS];
+    static __thread size_t n_known;
+    size_t group = number_min(end / GROUP, n_known);
+    struct checksum128 sum = sums[group];
+
+    assert(end / GROUP < N_GROUPS);
+    for (size_t i = group * GROUP; i < end; i++) {
+        hash_add(&sum, checksum128(zeros, sizeof zeros, i));
+        if ((i + 1) % GROUP == 0) {
+            sums[++n_known] = sum;
+        }
     }
     return sum;
 }
@@ -120,22 +143,30 @@ bool value_stays(const struct value *v, size_t size, size_t new_size,
            value_space(size) == value_space(new_size);
 }
 
-/* Make *v writable, with space for new_size bytes. */
-static int value_prepare(struct value **v, size_t size, size_t new_size,
-                         uint32_t refs_max)
+/* Make *v writable, with new_size bytes. Zeros fill the gap between its old
+ * size and `offset`. */
+static int value_prepare(struct value **v, size_t size, size_t offset,
+                         size_t new_size, uint32_t refs_max)
 {
+    size_t gap = number_excess(offset, size);
     struct value *old = *v;
     struct value *new;
 
     if (value_stays(old, size, new_size, refs_max)) {
+        memset(old->data + size, 0, gap);
         return 0;
     }
-    new = value_alloc(new_size);
+    new = gap > new_size / 8 * 7 ? memory_alloc_sparse(value_space(new_size))
+                                 : NULL;
     if (new == NULL) {
-        return ERR_NOMEM;
+        new = value_alloc(new_size);
+        if (new == NULL) {
+            return ERR_NOMEM;
+        }
+        memset(new->data + size, 0, gap);
     }
+    *new = (struct value){.refs = 1, .hash = old->hash};
     memcpy(new->data, old->data, size);
-    new->hash = old->hash;
     value_unref(old);
     *v = new;
     return 0;
@@ -144,18 +175,26 @@ static int value_prepare(struct value **v, size_t size, size_t new_size,
 int value_write(struct value **v, size_t *size, size_t offset,
                 struct bytes part, uint32_t refs_max)
 {
+    enum { ZERO_CHUNKS_MIN = 128 }; /* fewer are faster without hash_zeros */
     size_t end = offset + part.size;
     size_t new_size = end > *size ? end : *size;
     size_t first = (offset < *size ? offset : *size) / VALUE_CHUNK;
     size_t last = end / VALUE_CHUNK;
+    struct checksum128 *hash;
 
-    if (value_prepare(v, *size, new_size, refs_max) != 0) {
+    if (value_prepare(v, *size, offset, new_size, refs_max) != 0) {
         return ERR_NOMEM;
     }
-    hash_subtract(&(*v)->hash, hash_chunks((*v)->data, *size, first, last));
-    memset((*v)->data + *size, 0, new_size - *size);
+    hash = &(*v)->hash;
+    hash_subtract(hash, hash_chunks((*v)->data, *size, first, last));
     memcpy((*v)->data + offset, part.data, part.size);
-    hash_add(&(*v)->hash, hash_chunks((*v)->data, new_size, first, last));
+    if (offset / VALUE_CHUNK > first + ZERO_CHUNKS_MIN) {
+        hash_add(hash, hash_chunks((*v)->data, new_size, first, first));
+        hash_subtract(hash, hash_zeros(first + 1));
+        first = offset / VALUE_CHUNK;
+        hash_add(hash, hash_zeros(first));
+    }
+    hash_add(hash, hash_chunks((*v)->data, new_size, first, last));
     *size = new_size;
     return 0;
 }

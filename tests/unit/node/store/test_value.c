@@ -121,6 +121,37 @@ static void test_value_write_succeeds_at_any_offset(void **state)
                      ERR_TOOBIG);
 }
 
+/* The gaps end before, at and after the ends of chunks and of their groups. */
+static void test_value_long_gap_has_the_hash_of_its_zeros(void **state)
+{
+    enum { MIB = 1024 * 1024 };
+    static const size_t offsets[] = {
+        MIB - 1, 3 * MIB, 2 * MIB - 3, 2 * MIB + 1, STORE_VALUE_MAX - 6, SIZE};
+    struct bytes key = bytes_of("b"), part = bytes_of("123456");
+    struct store *s = *state;
+
+    for (unsigned i = 0; i < sizeof offsets / sizeof *offsets; i++) {
+        struct bytes old = {data_of(s, "a"), i % 3 * (size_t)VALUE_CHUNK + i};
+        struct store_item *item = store_item_extended(old, offsets[i], part);
+        const uint8_t *data;
+
+        assert_non_null(item);
+        assert_int_equal(store_copy(s, 0, key, item, 0), 0);
+        store_item_unref(item);
+        data = data_of(s, "b");
+        assert_memory_equal(data, old.data, old.size);
+        assert_int_equal(data[old.size], 0);
+        assert_true(memcmp(data + old.size, data + old.size + 1,
+                           offsets[i] - old.size - 1) == 0);
+        assert_memory_equal(data + offsets[i], part.data, part.size);
+        while (store_reclaim(s, 100)) {
+        }
+        expect_equal_store(s);
+    }
+    assert_int_equal(store_write(s, 0, key, (size_t)5 * MIB, part), 0);
+    expect_equal_store(s);
+}
+
 static void test_value_write_leaves_a_view_unchanged(void **state)
 {
     struct store *s = *state;
@@ -316,6 +347,7 @@ int main(void)
         TEST(test_value_copy_is_shared_until_written),
         TEST(test_value_expiry_does_not_copy_it),
         TEST(test_value_write_succeeds_at_any_offset),
+        TEST(test_value_long_gap_has_the_hash_of_its_zeros),
         TEST(test_value_write_leaves_a_view_unchanged),
         TEST(test_value_trial_writes_in_place_and_is_undone),
         TEST(test_value_trial_copies_what_others_can_read),
