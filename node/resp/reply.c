@@ -46,16 +46,37 @@ void resp_errorf(struct buffer *b, const char *format, ...)
     resp_error(b, text);
 }
 
-/* `<type><number>\r\n` */
+/* Append `<type><number>\r\n`, and n_after bytes that the caller fills. Returns
+ * their address; NULL: out of memory. */
+static inline uint8_t *put_line(struct buffer *b, char mark, int64_t v,
+                                size_t n_after)
+{
+    uint64_t rest = v < 0 ? 0 - (uint64_t)v : (uint64_t)v;
+    size_t size = strlen(":0\r\n") + (v < 0);
+    uint8_t *line, *at;
+
+    for (uint64_t high = rest; high >= 10; high /= 10) {
+        size++;
+    }
+    line = buffer_reserve(b, size + n_after);
+    if (line == NULL) {
+        b->failed = true;
+        return NULL;
+    }
+    buffer_commit(b, size + n_after);
+    line[0] = (uint8_t)mark;
+    line[1] = '-'; /* or else the first digit */
+    at = memcpy(line + size - 2, "\r\n", 2);
+    for (; rest >= 10; rest /= 10) {
+        *--at = (uint8_t)('0' + rest % 10);
+    }
+    at[-1] = (uint8_t)('0' + rest);
+    return line + size;
+}
+
 static void resp_number(struct buffer *b, char mark, int64_t v)
 {
-    char text[NUMBER_TEXT_MAX + 3];
-    size_t n = 1 + number_format(text + 1, v);
-
-    text[0] = mark;
-    text[n] = '\r';
-    text[n + 1] = '\n';
-    buffer_append(b, text, n + 2);
+    (void)put_line(b, mark, v, 0);
 }
 
 void resp_integer(struct buffer *b, int64_t v)
@@ -65,9 +86,14 @@ void resp_integer(struct buffer *b, int64_t v)
 
 void resp_bulk(struct buffer *b, const void *data, size_t size)
 {
-    resp_number(b, '$', (int64_t)size);
-    buffer_append(b, data, size);
-    buffer_append(b, "\r\n", 2);
+    uint8_t *space = put_line(b, '$', (int64_t)size, size + 2);
+
+    if (space != NULL) {
+        memcpy(space + size, "\r\n", 2);
+    }
+    if (space != NULL && size > 0) {
+        memcpy(space, data, size);
+    }
 }
 
 void resp_null(struct buffer *b)

@@ -16,6 +16,7 @@
 #include "node/resp/number.h"
 #include "util/array.h"
 #include "util/ascii.h"
+#include "util/number.h"
 
 enum {
     STATE_START = 0, /* no byte read */
@@ -286,26 +287,48 @@ static enum resp_status resp_line(struct resp_parser *p, const uint8_t *data,
     return RESP_REQUEST;
 }
 
-/* Read the line at p->line if it is complete and holds a number of 1 to 6
- * digits, as nearly all lines do. */
-static inline bool resp_short_number(struct resp_parser *p, const uint8_t *data,
-                                     size_t size, int64_t *n)
+/* Read the line at offset `line` if it is complete and holds a number of 1 to 6
+ * digits, as nearly all lines do. Returns the offset after it; else 0. */
+static inline size_t resp_short_number(const uint8_t *data, size_t line,
+                                       size_t size, int64_t *n)
 {
     enum { DIGITS_MAX = 6 };
-    size_t first = p->line + 1, at = first;
-    unsigned v = 0;
+    size_t first = line + 1, at = first + 1;
+    unsigned v, digit;
 
-    while (at < size && at < first + DIGITS_MAX &&
-           (unsigned)(data[at] - '0') <= 9) {
-        v = v * 10 + (unsigned)(data[at++] - '0');
+    if (size < line + strlen("$0\r\n") ||
+        (v = (unsigned)(data[first] - '0')) > 9) {
+        return 0;
     }
-    if (at == first || size - at < 2 || data[at] != '\r' ||
-        (data[first] == '0' && at > first + 1)) {
-        return false;
+    while ((digit = (unsigned)(data[at] - '0')) <= 9) {
+        v = v * 10 + digit;
+        if (data[first] == '0' || ++at > first + DIGITS_MAX || size - at < 2) {
+            return 0;
+        }
     }
-    p->scanned = at + 2;
     *n = v;
-    return true;
+    return data[at] == '\r' ? at + 2 : 0;
+}
+
+/* Take the next arguments, as long as they are complete, have a short size and
+ * fit in argv. All others need the steps of STATE_SIZE and STATE_BULK. */
+static inline enum resp_status resp_take_args(struct resp_parser *p,
+                                              const uint8_t *data, size_t size)
+{
+    size_t end = number_min(size, p->limits.request_max), line = p->line, at;
+    size_t n_max = number_min(p->n_args, p->n_argv_cap), i = p->n_done;
+    int64_t n = 0;
+
+    for (; i < n_max && (at = resp_short_number(data, line, end, &n)) != 0 &&
+           data[line] == '$' && (uint64_t)n <= p->limits.bulk_max &&
+           (size_t)n + 2 <= end - at;
+         i++) {
+        p->argv[i] = (struct bytes){(const uint8_t *)(uintptr_t)at, (size_t)n};
+        line = at + (size_t)n + 2;
+    }
+    p->n_done = (uint32_t)i;
+    p->line = p->scanned = line;
+    return i == p->n_args ? RESP_REQUEST : RESP_MORE;
 }
 
 static enum resp_status resp_parse_count(struct resp_parser *p,
@@ -313,8 +336,11 @@ static enum resp_status resp_parse_count(struct resp_parser *p,
 {
     struct bytes text;
     int64_t n = 0;
+    size_t end = resp_short_number(data, p->line, size, &n);
 
-    if (!resp_short_number(p, data, size, &n)) {
+    if (end != 0) {
+        p->scanned = end;
+    } else {
         enum resp_status rc = resp_line(p, data, size, "mbulk", &text);
         if (rc != RESP_REQUEST) {
             return rc;
@@ -332,7 +358,8 @@ static enum resp_status resp_parse_count(struct resp_parser *p,
     p->n_args = (uint32_t)n;
     p->line = p->scanned;
     p->state = STATE_SIZE;
-    return p->n_args > p->limits.n_args_max ? refuse_count(p) : RESP_MORE;
+    return p->n_args > p->limits.n_args_max ? refuse_count(p)
+                                            : resp_take_args(p, data, size);
 }
 
 static enum resp_status resp_parse_size(struct resp_parser *p,
@@ -340,13 +367,10 @@ static enum resp_status resp_parse_size(struct resp_parser *p,
 {
     struct bytes text = {NULL, 0};
     int64_t n = 0;
-    bool is_short = resp_short_number(p, data, size, &n);
+    enum resp_status rc = resp_line(p, data, size, "bulk", &text);
 
-    if (!is_short) {
-        enum resp_status rc = resp_line(p, data, size, "bulk", &text);
-        if (rc != RESP_REQUEST) {
-            return rc;
-        }
+    if (rc != RESP_REQUEST) {
+        return rc;
     }
     if (data[p->line] != '$') {
         char got[8];
@@ -358,8 +382,7 @@ static enum resp_status resp_parse_size(struct resp_parser *p,
                        c);
         return resp_fail(p, "expected '$', got '%s'", got);
     }
-    if ((!is_short && !number_parse(text, &n)) || n < 0 ||
-        (uint64_t)n > p->limits.bulk_max) {
+    if (!number_parse(text, &n) || n < 0 || (uint64_t)n > p->limits.bulk_max) {
         return resp_fail(p, "invalid bulk length");
     }
     p->bulk_size = (uint64_t)n;
@@ -370,7 +393,8 @@ static enum resp_status resp_parse_size(struct resp_parser *p,
                : RESP_MORE;
 }
 
-static enum resp_status resp_parse_bulk(struct resp_parser *p, size_t size)
+static enum resp_status resp_parse_bulk(struct resp_parser *p,
+                                        const uint8_t *data, size_t size)
 {
     if (size - p->scanned < p->bulk_size + 2) {
         return RESP_MORE;
@@ -383,7 +407,7 @@ static enum resp_status resp_parse_bulk(struct resp_parser *p, size_t size)
     p->scanned += (size_t)p->bulk_size + 2;
     p->line = p->scanned;
     p->state = STATE_SIZE;
-    return p->n_done == p->n_args ? RESP_REQUEST : RESP_MORE;
+    return resp_take_args(p, data, size);
 }
 
 /* Set argv to the arguments, whose data may have moved. */
@@ -409,7 +433,7 @@ static enum resp_status resp_step(struct resp_parser *p, const uint8_t *data,
     case STATE_SIZE:
         return resp_parse_size(p, data, size);
     case STATE_BULK:
-        return resp_parse_bulk(p, size);
+        return resp_parse_bulk(p, data, size);
     default:
         return RESP_ERROR;
     }

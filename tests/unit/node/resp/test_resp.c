@@ -222,6 +222,23 @@ static void test_resp_invalid_bulk_length_is_rejected(void **state)
     CHECK("*1\r\n$9223372036854775807\r\n", want);
 }
 
+/* Only the first argument of a connection allocates, and takes single steps. */
+static void test_resp_invalid_later_argument_is_rejected(void **state)
+{
+    static const char want[] = "ERR Protocol error: invalid bulk length";
+    char large[1100];
+    int size = snprintf(large, sizeof large,
+                        "*2\r\n$1\r\na\r\n$1001\r\n%1001s\r\n", "");
+
+    (void)state;
+    check(large, (size_t)size, want, sizeof want - 1);
+    CHECK("*2\r\n$1\r\na\r\n$01\r\nb\r\n", want);
+    CHECK("*2\r\n$1\r\na\r\n$1x\r\nb\r\n", want);
+    CHECK("*2\r\n$1\r\na\r\n$4294967297\r\nb\r\n", want);
+    CHECK("*2\r\n$1\r\na\r\n:1\r\nb\r\n",
+          "ERR Protocol error: expected '$', got ':'");
+}
+
 static void test_resp_other_type_than_bulk_is_rejected(void **state)
 {
     (void)state;
@@ -634,6 +651,7 @@ int main(void)
         cmocka_unit_test(test_resp_unbalanced_quotes_are_rejected),
         cmocka_unit_test(test_resp_invalid_count_is_rejected),
         cmocka_unit_test(test_resp_invalid_bulk_length_is_rejected),
+        cmocka_unit_test(test_resp_invalid_later_argument_is_rejected),
         cmocka_unit_test(test_resp_other_type_than_bulk_is_rejected),
         cmocka_unit_test(test_resp_line_above_limit_is_rejected),
         cmocka_unit_test(test_resp_inline_at_the_limit_succeeds),
