@@ -38,12 +38,10 @@ void run_clock_start(uint64_t monotonic_ms)
     (void)take_cpu_ms(monotonic_ms);
 }
 
-static void advance(uint64_t now_ms)
+/* Apart, so that a reading within the same millisecond saves no registers. */
+static __attribute__((noinline)) void advance(uint64_t now_ms)
 {
-    if (!state.is_started || now_ms <= state.read_ms) {
-        return;
-    }
-    if (now_ms - state.cpu_read_ms >= CPU_READ_MS) {
+    if (state.is_started && now_ms - state.cpu_read_ms >= CPU_READ_MS) {
         uint64_t idle_ms =
             number_excess(now_ms - state.read_ms, take_cpu_ms(now_ms));
 
@@ -56,17 +54,24 @@ static void advance(uint64_t now_ms)
     state.read_ms = now_ms;
 }
 
+static inline uint64_t convert(uint64_t time, uint64_t units_per_ms)
+{
+    if (time / units_per_ms > state.read_ms) {
+        advance(time / units_per_ms);
+    }
+    /* A reading that was cached before a pause must not go back by it. */
+    return number_max(time, state.resumed_ms * units_per_ms) -
+           state.paused_ms * units_per_ms;
+}
+
 uint64_t run_clock_us(uint64_t monotonic_us)
 {
-    advance(monotonic_us / 1000);
-    /* A reading that was cached before a pause must not go back by it. */
-    return number_max(monotonic_us, state.resumed_ms * 1000) -
-           state.paused_ms * 1000;
+    return convert(monotonic_us, 1000);
 }
 
 uint64_t run_clock_ms(uint64_t monotonic_ms)
 {
-    return run_clock_us(monotonic_ms * 1000) / 1000;
+    return convert(monotonic_ms, 1);
 }
 
 uint64_t run_clock_paused_ms(void)
