@@ -1,6 +1,7 @@
 /* Carries large frames in pieces, between which the frames of other clients
- * pass. Each side confirms the pieces that it gets. That keeps the queues of
- * the sockets short, and shows that a slow link is alive.
+ * pass. Each side confirms the pieces that it gets, except the last window of a
+ * reply. That keeps the queues of the sockets short, and shows that a slow link
+ * is alive.
  *
  * Invariants: only a client on the link has pieces. It is in `uploads` exactly
  * if its upload is not empty. */

@@ -13,8 +13,8 @@ static struct caller *open_served(const char *requests)
     return c;
 }
 
-/* The sum of the LINK_READ frames for the node. Consumes all frames. */
-static uint64_t take_reported(void)
+/* The sum of the numbers in frames of this kind. Consumes all frames. */
+static uint64_t take_reported(enum link_up_kind kind)
 {
     struct buffer *frames = gateway_node_output(gateway, active());
     const struct bytes *argv;
@@ -28,7 +28,7 @@ static uint64_t take_reported(void)
                       &argc, &argv) == RESP_REQUEST) {
         struct link_head head = link_decode_up(argv[0].data);
 
-        sum += head.kind == LINK_READ ? head.number : 0;
+        sum += head.kind == kind ? head.number : 0;
         buffer_consume(frames, used);
     }
     resp_parser_close(&parser);
@@ -110,10 +110,10 @@ static void test_gateway_read_reply_is_reported_with_a_request(void **state)
 
     (void)state;
     pass(c, LINK_REPLY, LINK_WINDOW_BYTES - 1);
-    assert_int_equal(take_reported(), 0);
+    assert_int_equal(take_reported(LINK_READ), 0);
     caller_input(c, bytes_of("GET b\n"));
     gateway_check_flush(gateway);
-    assert_int_equal(take_reported(), LINK_WINDOW_BYTES - 1);
+    assert_int_equal(take_reported(LINK_READ), LINK_WINDOW_BYTES - 1);
 }
 
 static void test_gateway_reading_is_reported_if_more_may_wait(void **state)
@@ -123,11 +123,30 @@ static void test_gateway_reading_is_reported_if_more_may_wait(void **state)
 
     (void)state;
     pass(c, LINK_REPLY, HALF);
-    assert_int_equal(take_reported(), HALF);
+    assert_int_equal(take_reported(LINK_READ), HALF);
     pass(c, LINK_REPLY, LINK_WINDOW_BYTES);
-    assert_int_equal(take_reported(), LINK_WINDOW_BYTES);
+    assert_int_equal(take_reported(LINK_READ), LINK_WINDOW_BYTES);
     pass(c, LINK_MESSAGES, HALF);
-    assert_int_equal(take_reported(), HALF);
+    assert_int_equal(take_reported(LINK_READ), HALF);
+}
+
+static void test_gateway_last_window_of_pieces_is_not_confirmed(void **state)
+{
+    static const uint8_t body[LINK_PIECE_BYTES];
+    enum { BEFORE = 3 * LINK_PIECE_BYTES };
+    struct caller *c = open_served("GET a\n");
+    struct link_head head = {.kind = LINK_PIECE_DOWN,
+                             .client = c->attachment.by_id.hash,
+                             .number = BEFORE + LINK_PIECES_BYTES_MAX};
+
+    (void)state;
+    for (; head.number > sizeof body; head.number -= sizeof body) {
+        put(active(), head, (struct bytes){body, sizeof body});
+        gateway_check_flush(gateway);
+    }
+    assert_int_equal(take_reported(LINK_PIECE_READ), BEFORE);
+    pass(c, LINK_REPLY, sizeof body);
+    assert_int_equal(c->output.n_written, BEFORE + LINK_PIECES_BYTES_MAX);
 }
 
 static void test_gateway_announced_argument_reserves_little(void **state)
@@ -149,6 +168,7 @@ int main(void)
         TEST(test_gateway_joined_reply_is_not_copied),
         TEST(test_gateway_read_reply_is_reported_with_a_request),
         TEST(test_gateway_reading_is_reported_if_more_may_wait),
+        TEST(test_gateway_last_window_of_pieces_is_not_confirmed),
         TEST(test_gateway_announced_argument_reserves_little),
     };
 
