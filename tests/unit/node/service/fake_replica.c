@@ -386,6 +386,11 @@ struct oom_memory leader_memory(const struct leader *l)
                                .used = r->over_memory ? r->memory_max + 1 : 0};
 }
 
+uint64_t leader_own_memory_max(const struct leader *l)
+{
+    return l->replica->memory_max;
+}
+
 uint64_t leader_n_replayed_trials(const struct leader *l)
 {
     (void)l;
