@@ -158,17 +158,43 @@ int verb_leader(const struct invocation *in)
                                 : verb_fail_call(in, code, &info);
 }
 
-int verb_leader_transfer(const struct invocation *in)
+/* Ask the leader of this term for a transfer. If another one is in progress,
+ * its result counts; ask again if it fails. Returns an exit code. */
+static int request_transfer(const struct invocation *in, uint64_t term,
+                            int64_t deadline, struct cluster_view *view,
+                            struct err_info *info)
 {
-    static struct cluster_view view; /* large */
     const char *args[] = {"CONCORDKV", "LEADER", "TRANSFER",
                           in->n_args > 0 ? in->args[0] : NULL};
     struct request command = {in->n_args > 0 ? 4 : 3, args, NULL};
+    for (;;) {
+        struct client client;
+        redisReply *reply = NULL;
+        client_init(&client, &in->endpoints, false);
+        int code = client_call(&client, CLIENT_WRITE, &command, deadline,
+                               &reply, info);
+        client_close(&client);
+        freeReplyObject(reply);
+        if (code != EXIT_CODE_REFUSED ||
+            strstr(info->message, "already in progress") == NULL ||
+            clock_now_ms() + CLUSTER_POLL_MS >= deadline) {
+            return code;
+        }
+        clock_pause(CLUSTER_POLL_MS, deadline);
+        code = cluster_wait_leader(&in->endpoints, 0, deadline, view, info);
+        if (code != EXIT_CODE_OK ||
+            view->nodes[view->leader].info.term > term) {
+            return code;
+        }
+    }
+}
+
+int verb_leader_transfer(const struct invocation *in)
+{
+    static struct cluster_view view; /* large */
     int64_t deadline = verb_deadline_ms(in);
     uint64_t wanted = 0;
-    struct client client;
     struct err_info info = {0, ""};
-    redisReply *reply = NULL;
     if (in->n_args > 0 &&
         text_parse_count(in->args[0], 1, UINT64_MAX, &wanted) != 0) {
         return verb_fail(EXIT_CODE_USAGE,
@@ -180,20 +206,14 @@ int verb_leader_transfer(const struct invocation *in)
     }
     uint64_t from = view.nodes[view.leader].info.node_id;
     uint64_t term = view.nodes[view.leader].info.term;
-    client_init(&client, &in->endpoints, false);
-    code =
-        client_call(&client, CLIENT_WRITE, &command, deadline, &reply, &info);
-    client_close(&client);
-    freeReplyObject(reply);
+    code = request_transfer(in, term, deadline, &view, &info);
     /* With this reply, too, the node is placed, so that no priority moves it.
      */
     bool stays = code == EXIT_CODE_REFUSED &&
                  strstr(info.message, "is already the leader") != NULL;
-    /* The nodes show the outcome if it is unknown, or that of another call. */
-    bool is_open = code == EXIT_CODE_UNKNOWN ||
-                   (code == EXIT_CODE_REFUSED &&
-                    strstr(info.message, "already in progress") != NULL);
-    if (stays || code == EXIT_CODE_OK || (is_open && wanted != from)) {
+    /* Even if the outcome is unknown, the nodes show it. */
+    if (stays || code == EXIT_CODE_OK ||
+        (code == EXIT_CODE_UNKNOWN && wanted != from)) {
         code = cluster_wait_leader(&in->endpoints, wanted == from ? 0 : term,
                                    deadline, &view, &info);
     }

@@ -63,6 +63,18 @@ class Leadership(unittest.TestCase):
                 for call in [c.ctl.start('leader transfer', *words) for _ in range(6)]:
                     self.assertIn(other.address if names_node else '', c.ctl.finish(call).stdout)
 
+    def test_a_request_goes_on_after_another_transfer_has_failed(self):
+        with Cluster(CTL, PROGRAM, 3, *STEADY) as c:
+            first = c.start().leader()
+            c.ctl('wait-healthy')
+            frozen, other = (node for node in c.nodes if node is not first)
+            frozen.freeze()
+            with socket.create_connection(('127.0.0.1', first.port), WAIT_S) as failing:
+                failing.sendall(f'CONCORDKV LEADER TRANSFER {frozen.number}\r\n'.encode())
+                self.assertIn(other.address, c.ctl('leader transfer', other.number))
+                self.assertRegex(failing.recv(200), b'timed out|UNKNOWN')
+            frozen.resume()
+
     def test_no_node_is_ready_while_nothing_commits(self):
         with Cluster(CTL, PROGRAM, 3, *STEADY) as c:
             members = ','.join(
