@@ -11,11 +11,9 @@ static const uint8_t stream_header_magic[8] = {'C', 'K', 'V', 'S',
 void stream_header_encode(const struct stream_header *h,
                           uint8_t out[STREAM_HEADER_SIZE])
 {
-    size_t at = sizeof stream_header_magic;
-    struct byte_writer w = byte_writer(out + at, STREAM_HEADER_SIZE - at);
+    struct byte_writer w = byte_writer(out, STREAM_HEADER_SIZE);
 
-    /* With byte_put, gcc reports an overflow that cannot happen. */
-    memcpy(out, stream_header_magic, at);
+    byte_put(&w, stream_header_magic, sizeof stream_header_magic);
     byte_put_u8(&w, h->kind);
     byte_put_u64(&w, h->from);
     byte_put_u64(&w, h->to);

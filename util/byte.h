@@ -134,9 +134,14 @@ static inline void byte_put(struct byte_writer *w, const void *data,
 
 static inline void byte_put_uint(struct byte_writer *w, uint64_t v, size_t size)
 {
-    uint64_t little = htole64(v);
-
-    byte_put(w, &little, size);
+    uint8_t *p = byte_put_space(w, size);
+    if (p == NULL) {
+        return;
+    }
+#pragma GCC unroll 8
+    for (size_t i = 0; i < size; i++) {
+        p[i] = (uint8_t)(v >> (8 * i));
+    }
 }
 
 static inline void byte_put_u8(struct byte_writer *w, uint8_t v)
