@@ -76,9 +76,8 @@ class Load(contextlib.AbstractContextManager['Load']):
         return c.call('EVAL', 'return redis.call("INCR", KEYS[1])', 1, 's'), n
 
     def once(self, c: Connection, n: int) -> tuple[object, object]:
-        first = ['ONCE', f'a{n}', 'INCR', 'o']
-        c.send(first, ['INCR', 'o'], first, ['SCRIPT', 'EXISTS', 'x'],
-               ['ONCE', f'b{n}', 'INCR', 'o'])
+        first, second = (['ONCE', f'{name}{n}', 'PX', 3600000, 'INCR', 'o'] for name in 'ab')
+        c.send(first, ['INCR', 'o'], first, ['SCRIPT', 'EXISTS', 'x'], second)
         return [c.receive() for _ in range(5)], [3 * n - 2, 3 * n - 1, 3 * n - 2, [0], 3 * n]
 
     def watch(self, c: Connection, n: int) -> tuple[object, object]:
@@ -162,7 +161,8 @@ class Failovers(unittest.TestCase):
             self.assertGreaterEqual(gateway.metric('failovers_total'), 5)
             self.assertEqual(gateway.metric('connections_closed_total'), 0)
             gateway.stop()
-            until(lambda: number(cluster.leader(), 'once_tokens') == 0, 'the session has ended')
+            until(lambda: number(cluster.leader(), 'once_tokens') == 2 * load.done['once'],
+                  'the session has ended')
 
     def test_gateway_state_of_connections_survives_a_failover(self) -> None:
         with running() as cluster, contextlib.ExitStack() as stack:
