@@ -745,11 +745,29 @@ void sim_check_started(struct sim_node *n)
     sim_data_loss_applied(n, n->applied_seen);
 }
 
+/* An event that ends in a crash is not checked, but the entries that it has
+ * applied are committed. */
+static void record_last_commits(struct sim_node *n)
+{
+    struct sim_check *c = &n->sim->check;
+    const struct raftlog *log = replica_inspect(n->replica).log;
+
+    for (uint64_t i = n->commit_checked + 1; i <= n->applied_seen; i++) {
+        struct sim_ledger_entry *e = sim_check_entry(c, i);
+        if (e->has_payload && e->term == 0) {
+            e->term = raftlog_term(log, i);
+            e->committed_in = replica_term(n->replica);
+            c->commit = i > c->commit ? i : c->commit;
+        }
+    }
+}
+
 void sim_check_crashed(struct sim_node *n)
 {
     if (n->life.is_stray || replica_inspect(n->replica).log == NULL) {
         return; /* without a log, it was entering a cluster */
     }
+    record_last_commits(n);
     n->durable_index = raftlog_durable_index(replica_inspect(n->replica).log);
     n->persisted_index =
         raftlog_persisted_index(replica_inspect(n->replica).log);

@@ -363,9 +363,12 @@ static bool may_lose_power(const struct sim_node *n)
         return !sim->options.relaxed_syncs || sim_lives_can_spare_voter(sim);
     }
     for (unsigned id = 1; id <= sim->options.n_nodes; id++) {
-        n_lossy += sim->nodes[id].lossy && id != n->id;
+        const struct sim_node *other = &sim->nodes[id];
+        bool may_find_damage = other->was_damaged || other->began_damaged;
+
+        n_lossy += (other->lossy || may_find_damage) && id != n->id;
         /* Damage takes the log from its first entry on. */
-        may_cut_majority &= !sim_data_loss_took(&sim->nodes[id], 1);
+        may_cut_majority &= !may_find_damage && !sim_data_loss_took(other, 1);
     }
     return !sim->options.relaxed_syncs || may_cut_majority || !n->unsynced ||
            n_lossy + 1 <= (sim->options.n_members - 1) / 2;
