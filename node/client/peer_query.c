@@ -12,6 +12,7 @@
 #include "node/client/client.h"
 #include "node/command/encoding.h"
 #include "node/resp/resp.h"
+#include "util/memory.h"
 
 /* With this many channels or clients, computing an answer may block the loop,
  * so the followers are told to extend their timeout. */
@@ -215,7 +216,7 @@ static void answer_question(struct core *s, const struct question *q,
     if (command_decode(&r, &command, &argc) != 0) {
         return;
     }
-    argv = malloc(argc * sizeof *argv);
+    argv = memory_alloc(argc * sizeof *argv);
     buffer_init(&out);
     if (argv != NULL && command_decode_args(&r, command, argc, argv) &&
         command_check(argc, argv, &out) != NULL) {
@@ -230,7 +231,7 @@ static void answer_question(struct core *s, const struct question *q,
         (void)peers_send(s, q->slot, PEERS_ANSWER, q->id, buffer_bytes(&out));
     }
     buffer_close(&out);
-    free(argv);
+    memory_free(argv);
 }
 
 void peer_query_timer(struct core *s, peer_query_answer_cb *answer)
