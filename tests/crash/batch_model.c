@@ -6,7 +6,7 @@
 #include "persist/compact.h"
 #include "raftlog/identity.h"
 
-enum { KEYS = 23, KEY_BYTES = 3, OPS_MAX = 8, VALUE_MAX = 1500 };
+enum { KEYS = 23, KEY_BYTES = 3, OPS_MAX = 8 };
 /* Less than any batch takes, so a run is full in the middle of each. */
 enum { RUN_BYTES = 100 };
 
@@ -37,10 +37,9 @@ static uint64_t stamp_of(uint64_t i, unsigned j)
     return (i + j) % 4 == 0 ? 0 : i * OPS_MAX + j;
 }
 
-/* The stamp, then bytes that do not compress. Returns the size. */
-static size_t make_value(uint64_t stamp, uint8_t out[VALUE_MAX])
+size_t batch_model_value(uint64_t stamp, uint8_t out[BATCH_VALUE_MAX])
 {
-    size_t size = sizeof stamp + stamp * 641 % (VALUE_MAX - sizeof stamp);
+    size_t size = sizeof stamp + stamp * 641 % (BATCH_VALUE_MAX - sizeof stamp);
     memcpy(out, &stamp, sizeof stamp);
     for (size_t i = sizeof stamp; i < size; i++) {
         stamp = stamp * 6364136223846793005u + 1;
@@ -51,14 +50,15 @@ static size_t make_value(uint64_t stamp, uint8_t out[VALUE_MAX])
 
 int batch_model_append(struct batch_model *m, wal_t *wal, struct err_info *info)
 {
-    uint8_t keys[OPS_MAX][KEY_BYTES] = {{0}}, values[OPS_MAX][VALUE_MAX];
+    uint8_t keys[OPS_MAX][KEY_BYTES] = {{0}}, values[OPS_MAX][BATCH_VALUE_MAX];
     wal_op_t ops[OPS_MAX];
     uint64_t i = ++m->appended;
     for (unsigned j = 0; j < n_ops_of(i); j++) {
         uint64_t stamp = stamp_of(i, j);
         keys[j][1] = (uint8_t)key_of(i, j);
-        ops[j] = (wal_op_t){stamp == 0 ? WAL_OP_DEL : WAL_OP_SET, keys[j],
-                            KEY_BYTES, values[j], make_value(stamp, values[j])};
+        ops[j] =
+            (wal_op_t){stamp == 0 ? WAL_OP_DEL : WAL_OP_SET, keys[j], KEY_BYTES,
+                       values[j], batch_model_value(stamp, values[j])};
     }
     int rv = api_result(wal_append_batch(wal, ops, n_ops_of(i)), info);
     if (rv == 0) {
@@ -71,7 +71,7 @@ int batch_model_append(struct batch_model *m, wal_t *wal, struct err_info *info)
 static int apply(void *stamps, const wal_op_t *op)
 {
     const uint8_t *key = op->key;
-    uint8_t expected[VALUE_MAX];
+    uint8_t expected[BATCH_VALUE_MAX];
     uint64_t stamp = 0;
     if (op->key_size != KEY_BYTES || key[1] >= KEYS) {
         return -1;
@@ -79,7 +79,7 @@ static int apply(void *stamps, const wal_op_t *op)
     if (op->op != WAL_OP_DEL) {
         stamp =
             op->value_size < sizeof stamp ? 0 : *(const uint64_t *)op->value;
-        if (op->value_size != make_value(stamp, expected) ||
+        if (op->value_size != batch_model_value(stamp, expected) ||
             memcmp(op->value, expected, op->value_size) != 0) {
             return -1;
         }

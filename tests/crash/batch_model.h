@@ -11,6 +11,8 @@
 
 #include "tests/crash/persist_model.h"
 
+enum { BATCH_VALUE_MAX = 1500 };
+
 /* Zeroed memory is a program that has done nothing. */
 struct batch_model {
     uint64_t durable;  /* batches that must be there */
@@ -19,6 +21,8 @@ struct batch_model {
     uint64_t has_retained, has_released; /* compacted segments, in the script */
 };
 
+/* Write the stamp, then bytes that do not compress. Returns the size. */
+size_t batch_model_value(uint64_t stamp, uint8_t out[BATCH_VALUE_MAX]);
 /* Append the next batch, and update `durable`. errno is that of the call. */
 int batch_model_append(struct batch_model *m, wal_t *wal,
                        struct err_info *info);

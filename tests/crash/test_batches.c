@@ -185,10 +185,13 @@ static void test_batches_full_disk_refuses_complete_batches(void **state)
 
 /* ---- salvage ---- */
 
-/* Change a byte of the value with this stamp, in the log. */
+/* Change a byte of the value with this stamp, in the log. The stamp alone can
+ * also occur in a header, by chance. */
 static void spoil_value(uint64_t stamp)
 {
     char pattern[FILE_PATH_MAX];
+    uint8_t value[BATCH_VALUE_MAX];
+    size_t value_size = batch_model_value(stamp, value);
     unsigned n = 0;
     glob_t found;
     must(file_path(pattern, dir, "log/*.seg"));
@@ -197,7 +200,7 @@ static void spoil_value(uint64_t stamp)
         void *data;
         size_t size;
         must(file_read_all(*name, FILE_BYTES, &data, &size));
-        char *at = memmem(data, size, &stamp, sizeof stamp);
+        char *at = memmem(data, size, value, value_size);
         if (at != NULL) {
             *at ^= 1;
             must(file_replace(*name, data, size));
