@@ -34,7 +34,8 @@ if [ "${SUITE_TARGET:-}" = redis ]; then
     start_redis
 else
     # A long timeout, so that a busy machine does not cause an election.
-    start_cluster cluster --sync interval --election-timeout-ms 2000
+    # The suite creates users on a server that has no password.
+    start_cluster cluster --sync interval --election-timeout-ms 2000 --users-need-password no
 fi
 
 # run_unit UNIT PORT. A test that waits for a reply fails when its connections are
