@@ -346,8 +346,10 @@ static void repeat_faults(struct liveness *l, struct sim_node *n)
     if ((lasting >> LASTING_RESTARTS & 1) &&
         sim_random_chance(&l->random, n->up ? 10 : 100)) {
         if (n->up) {
-            /* After each loss of data, the node forces an election. */
-            bool may_cut = !l->sim->options.relaxed_syncs || round_us(l) == 0;
+            /* After each loss of data, the node forces an election. A real
+             * machine cannot boot and fail again before that has ended. */
+            bool may_cut = !l->sim->options.relaxed_syncs ||
+                           (round_us(l) == 0 && sim_leader(l->sim) != NULL);
 
             sim_node_crash(n, sim_random_chance(&l->random, 500) && may_cut,
                            "again");
