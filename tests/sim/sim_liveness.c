@@ -353,7 +353,7 @@ static void repeat_faults(struct liveness *l, struct sim_node *n)
 
             sim_node_crash(n, sim_random_chance(&l->random, 500) && may_cut,
                            "again");
-        } else {
+        } else if (!n->disk.hangs) { /* a start syncs, so it would hang too */
             (void)sim_node_start(n);
         }
     }
