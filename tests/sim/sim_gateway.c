@@ -419,11 +419,23 @@ static void inject_lone_fault(struct sim_gateway *g, bool is_first)
     }
 }
 
+/* How often nodes had a reason to end their links: after an election, and after
+ * a snapshot from the leader, which skips published messages. */
+static uint64_t count_link_ends(const struct sim *sim)
+{
+    uint64_t n = sim->check.n_elections;
+
+    for (unsigned id = 1; id <= sim->options.n_nodes; id++) {
+        n += sim->nodes[id].n_installed;
+    }
+    return n;
+}
+
 /* Run another gateway on the healthy cluster, with one kind of fault. */
 static void run_lone_fault(struct sim_gateway *g)
 {
     enum { CLOCKS_SETTLE_US = 1000000 };
-    uint64_t n_elections;
+    uint64_t n_link_ends;
     bool keeps_link;
 
     /* The cluster follows a step of its clocks with a delay. That step must not
@@ -434,7 +446,7 @@ static void run_lone_fault(struct sim_gateway *g)
     /* A node ends a link when a request times out. Slow applying must not cause
      * that, so the timeout is not one of the short ones. */
     sim_set_request_timeout(g->sim, defaults_service().request_timeout_ms);
-    n_elections = g->sim->check.n_elections;
+    n_link_ends = count_link_ends(g->sim);
     g->lone_fault = (enum sim_lone_fault)sim_random_range(
         &g->random, SIM_LONE_SLOW_LINK, SIM_LONE_SILENT_DEATH);
     keeps_link = g->lone_fault <= SIM_LONE_SESSION_END;
@@ -451,7 +463,7 @@ static void run_lone_fault(struct sim_gateway *g)
         }
     }
     if (await(g, work_missing) && keeps_link &&
-        n_elections == g->sim->check.n_elections && g->n_escapes > 0) {
+        n_link_ends == count_link_ends(g->sim) && g->n_escapes > 0) {
         sim_fail(g->sim, "gateway: a working link was left");
     }
 }

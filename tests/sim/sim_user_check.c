@@ -120,10 +120,14 @@ static bool is_recalled(const struct sim_user *u, struct bytes reply)
            u->active.us - u->steps[0].sent.us >= u->owner->timeout_us;
 }
 
-/* In an overload, the requests of a user that has given up are dropped. */
+/* In an overload, the requests of a user that has given up are dropped. Writes
+ * wait that long behind slow ones, or for space on the leader's disk. */
 static bool is_dropped(const struct sim_user *u, struct bytes reply)
 {
-    return u->state == USER_GAVE_UP && u->owner->sim->long_write_us > 0 &&
+    const struct sim *sim = u->owner->sim;
+
+    return u->state == USER_GAVE_UP &&
+           (sim->long_write_us > 0 || sim->faults.n_refusing > 0) &&
            bytes_starts(reply, bytes_of("-BUSY the node is overloaded"));
 }
 
