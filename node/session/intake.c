@@ -34,8 +34,7 @@ static struct session *session_at(struct list_link *link)
 
 static bool has_queued_writes(const struct core *s)
 {
-    return !list_is_empty(&s->intake.queues[0].sessions) ||
-           !list_is_empty(&s->intake.queues[1].sessions);
+    return s->intake.n_queued > 0;
 }
 
 void intake_leave(struct session *session)
@@ -45,6 +44,7 @@ void intake_leave(struct session *session)
     if (q != NULL) {
         list_remove(&q->sessions, &session->intake.link);
         session->intake.queue = NULL;
+        session->core->intake.n_queued--;
     }
 }
 
@@ -68,6 +68,7 @@ bool intake_delays(struct request *r)
         intake_leave(session);
         list_append(&q->sessions, &session->intake.link);
         session->intake.queue = q;
+        s->intake.n_queued++;
         session->intake.had_turn = s->intake.turn == session;
     }
     return true;
@@ -157,7 +158,8 @@ static bool has_waiting_work(const struct core *s)
     uint64_t n_unsent = s->forward.end_id - s->forward.next_id;
 
     if (!core_can_serve(s)) {
-        return n_unsent + s->requests.n_retry > INTAKE_OUTAGE_REQUESTS;
+        return n_unsent + s->intake.n_queued + s->requests.n_retry >
+               INTAKE_OUTAGE_REQUESTS;
     }
     return has_queued_writes(s) || n_unsent > 0 ||
            !list_is_empty(&s->sessions.active) ||

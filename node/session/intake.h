@@ -9,7 +9,7 @@
  * Overload. A node is overloaded once reads or writes have been waiting for it
  * for INTAKE_OVERLOAD_MS without a break, and until none waits. The wait for a
  * commit does not count, because the node takes on more work during it. Nor
- * does the wait for a leader, up to INTAKE_OUTAGE_REQUESTS.
+ * does the wait for a leader or a snapshot, up to INTAKE_OUTAGE_REQUESTS.
  *
  * Dropping. A client "gives up" if it ends its input after waiting in vain. It
  * may still read, or rely on its writes, so its requests keep their place. Only
@@ -51,6 +51,7 @@ struct intake_queue {
 /* Zeroed at first. */
 struct intake {
     struct intake_queue queues[2]; /* as forward.loads */
+    uint64_t n_queued;             /* sessions in both */
     struct session *turn;          /* may begin n_turn_writes more; or NULL */
     unsigned n_turn_writes;
     /* When the waiting work becomes an overload; 0: no work waits. */

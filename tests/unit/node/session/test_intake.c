@@ -298,6 +298,22 @@ static void test_intake_many_writes_without_leader_are_overload(void **state)
     expect(&others[0], OVERLOADED);
 }
 
+static void test_intake_queued_writes_without_leader_count(void **state)
+{
+    struct node *n = open_patient(state, 2);
+
+    changed(n, 5, 0);
+    repeat(n->a, INTAKE_OUTAGE_REQUESTS - N_OTHERS + 1, "SET a 1");
+    machine_count_work(n->replica.machine, MACHINE_WINDOW_US, 1);
+    machine_count_work(n->replica.machine, MACHINE_WINDOW_US, 1);
+    for (unsigned i = 0; i < N_OTHERS; i++) {
+        session_give_up(other(n, i, "SET c 1")->session);
+    }
+    pass(n, INTAKE_OVERLOAD_MS);
+    submit(n->b, "SET b 1");
+    expect(&others[0], OVERLOADED);
+}
+
 static void test_intake_overload_drops_only_clients_that_gave_up(void **state)
 {
     struct node *n = open_full(state);
@@ -393,6 +409,7 @@ int main(void)
         CASE(test_intake_slow_commits_are_no_overload),
         CASE(test_intake_wait_for_leader_is_no_overload),
         CASE(test_intake_many_writes_without_leader_are_overload),
+        CASE(test_intake_queued_writes_without_leader_count),
         CASE(test_intake_overload_drops_only_clients_that_gave_up),
         CASE(test_intake_overload_keeps_accepted_writes),
         CASE(test_intake_overload_ends_when_nothing_waits),
