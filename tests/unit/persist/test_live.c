@@ -199,12 +199,20 @@ static uint64_t leave_due(struct fixture *x)
     return last;
 }
 
+/* Each reading takes 10 us, so that a slow machine meets no time limit. */
+static uint64_t counted_now_ns(void)
+{
+    static uint64_t ns;
+    return ns += 10000;
+}
+
 /* Open and start the compaction without a thread, like a short process. */
 static struct wal_private *open_briefly(struct fixture *x)
 {
     struct wal_environment environment = wal_environment_default;
     struct err_info info;
     environment.threads = false;
+    environment.now_ns = counted_now_ns;
     wal_destroy(&x->wal);
     assert_int_equal(wal_private_open(&x->wal, x->path, false, &environment,
                                       &x->wal.wal_private, &info),
