@@ -272,6 +272,7 @@ def full_volume(life):
     variant = life.in_turn(*EVENTS['full_volume'])
     for _ in range(6):
         add_chain(life)
+    life.clock.advance(2 * HOUR_S)  # the longest pause does not count for --keep
     life.back_up(life.dir, '--keep', '300d')  # deletes what an earlier trim has left
     life.clock.advance(2 * HOUR_S)
     life.write()

@@ -91,12 +91,13 @@ def in_any_version(command, reply):
     return reply.split()[0] if isinstance(reply, str) and reply.startswith('-') else reply
 
 
-def as_allowed(command, got, right, may_move):
+def as_allowed(command, got, right, has_lost_reasons):
     """Return a reply in a dialog without the differences that a gateway may cause."""
     if command == ['invalidated']:
         return right if 'all' in got or set(got) >= set(right) else got
-    lacks_reason = str(got).startswith('-CLUSTERDOWN') and str(right).startswith('-')
-    return right if may_move and lacks_reason else got
+    # After MULTI, only EXEC tells that a command was refused.
+    lacks_reason = str(got).startswith(('-CLUSTERDOWN', 'QUEUED')) and str(right).startswith('-')
+    return right if has_lost_reasons and lacks_reason else got
 
 
 def differences(ways):
@@ -289,7 +290,9 @@ class Test:
                     lines.append('the leader is killed')
                     gateways.clients.pop('operator')
                 if len(grouped) == len(alone):
-                    grouped = [(command, as_allowed(command, got, right, self.may_move))
+                    lost = self.may_move and any(str(got).startswith('-CLUSTERDOWN')
+                                                 for _, got in grouped)
+                    grouped = [(command, as_allowed(command, got, right, lost))
                                for (command, got), (_, right) in zip(grouped, alone)]
                 old, real = ([(c, in_any_version(c, r)) for c, r in seen] for seen in (alone, real))
                 found = [*differences({'grouped': {'step': grouped}, 'alone': {'step': alone}}),
