@@ -19,7 +19,7 @@ jobs:
             command: >-
               apt-get -qq update && apt-get -qq install --install-recommends docker-compose &&
               .ci/run
-          - suite: trixie # also lints the Go module that Debian 12 cannot read
+          - suite: trixie
             command: scripts/check quick && scripts/check usual rest demo tsan valgrind asan lint
     runs-on: ubuntu-latest
     timeout-minutes: 90
@@ -44,6 +44,6 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: '1.26'
+          go-version: '1.27'
           cache: false
       - run: go run github.com/rhysd/actionlint/cmd/actionlint@v1.7.12

@@ -76,9 +76,6 @@ jobs:
             command: >
               scripts/build release product && PYTHONPATH=tests/lib
               tests/clients/expiring_fields.py build/release/bin/concordctl build/release/bin/concordkv
-          - name: exporter
-            suite: trixie # the Go of Debian 12 is too old, so the job `long` skips this stage
-            command: scripts/check exporter
           - name: all of the stage compose with the Compose of Debian 13
             suite: bookworm
             command: >
@@ -110,7 +107,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: '1.26'
+          go-version: '1.27'
           cache: false
       - run: sudo apt-get -qq update && sudo apt-get -qq install redis-tools busybox
       - name: Install a released Compose 5
@@ -135,7 +132,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: '1.26'
+          go-version: '1.27'
           cache: false
       - run: sudo apt-get -qq update && sudo apt-get -qq install prometheus redis-tools ruby-sidekiq
       - run: sudo env "PATH=$PATH" CI=true scripts/kubernetes-check

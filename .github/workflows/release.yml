@@ -30,9 +30,9 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: '1.26'
+          go-version: '1.27'
           cache: false
-      - run: go install helm.sh/helm/v4/cmd/helm@v4.3.2
+      - run: go install helm.sh/helm/v4/cmd/helm@v4.3.3
       - name: Build and test, without the token
         run: >
           sudo --preserve-env=REGISTRY,TAG,GITHUB_REPOSITORY env "PATH=$PATH"

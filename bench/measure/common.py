@@ -69,7 +69,7 @@ def parse_parts(parser: argparse.ArgumentParser, parts: Iterable[str]) -> argpar
 def build_load(name: str) -> Path:
     """Build a program of bench/loads, and return its path."""
     if shutil.which('go') is None:
-        sys.exit('go is missing: install the package golang-go')
+        sys.exit('go is missing: run scripts/install-deps bench')
     program = LOADS / name
     if subprocess.call(['go', 'build', '-buildvcs=false', '-o', program, f'./{name}'],
                        cwd=ROOT / 'bench/loads') != 0:

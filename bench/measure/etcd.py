@@ -19,7 +19,7 @@ PUTS_MAX = 128  # in a transaction, by default
 
 def build_program(name: str, package: str) -> None:
     if shutil.which('go') is None:
-        sys.exit('go is missing: etcd is built with Go 1.26 or newer')
+        sys.exit('go is missing: run scripts/install-deps bench')
     if subprocess.call(['go', 'build', '-buildvcs=false', '-o', PEERS / name, package],
                        cwd=common.ROOT / 'bench/drivers/peers') != 0:
         sys.exit(f'cannot build {name}')

@@ -8,7 +8,7 @@ is a median of the turns.
          The ratio compares with the faster of the two.
   once   SET of 100 bytes from 50 clients at the leader, with a new token each and without.
 
-Run scripts/build first; etcd and the watchers are built with Go 1.26 or newer. Data goes to
+Run scripts/build first; etcd and the watchers are built with Go 1.27. Data goes to
 $TMPDIR. Both parts take about 90 s.
 """
 import argparse

@@ -3,4 +3,4 @@
 # Arguments are passed to `go build`; -gcflags=all= turns the optimizer on.
 set -eu
 here=$(dirname -- "$0")
-GOTOOLCHAIN=local exec "$here/../lib/go.sh" "$here/programs/go" build "$@" -o "$PWD/apps_go" .
+exec "$here/../lib/go.sh" "$here/programs/go" build "$@" -o "$PWD/apps_go" .

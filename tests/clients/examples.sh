@@ -31,7 +31,7 @@ start_cluster plain
 check CONCORDKV_PASSWORD=wrong 'invalid username-password' "$c" "$python" "$go"
 "$CTL" local down --dir "$DIR/plain"
 
-GOTOOLCHAIN=local "$root/tests/lib/go.sh" "$root/examples/go" \
+"$root/tests/lib/go.sh" "$root/examples/go" \
     build -buildvcs=false -o "$FOLDER/examples/" ./mirror ./election
 start_cluster failover --changes-bytes 64k
 "$here/examples_failover.py" "$CTL" "$DIR/failover" "$ENDPOINTS" "$FOLDER/examples"

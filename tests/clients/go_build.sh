@@ -3,6 +3,5 @@
 # from the module proxy.
 set -eu
 here=$(CDPATH='' cd -- "$(dirname -- "$0")" && pwd)
-export GOTOOLCHAIN=local
 "$here/../lib/go.sh" "$here/go" build -o "$PWD/client_go" .
 "$here/../lib/go.sh" "$here/../../examples/go" build -o "$PWD/example_go" .

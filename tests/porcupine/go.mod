@@ -1,5 +1,5 @@
 module concordkv/tests/porcupine
 
-go 1.18
+go 1.27.0
 
 require github.com/anishathalye/porcupine v1.3.1

@@ -7,6 +7,6 @@
 # module proxy.
 set -eu
 here=$(CDPATH='' cd -- "$(dirname -- "$0")" && pwd) folder=$PWD
-GOTOOLCHAIN=local "$here/../lib/go.sh" "$here" build -o "$folder/porcupine" . ||
+"$here/../lib/go.sh" "$here" build -o "$folder/porcupine" . ||
     { echo 'the program could not be built' && exit 1; }
 "$folder/porcupine" "$@"

@@ -3,11 +3,10 @@
 #
 #   check.sh BUILD [-k TEST]
 #
-# The server's modules come from the module proxy. Later versions of gofakes3
-# need a newer Go than Debian 12 has.
+# The server's modules come from the module proxy.
 set -eu
 here=$(CDPATH='' cd -- "$(dirname -- "$0")" && pwd) build=$(CDPATH='' cd -- "$1" && pwd)
 shift
-GOTOOLCHAIN=local "$here/../lib/go.sh" "$here" build -o "$build/tests/s3_server" .
+"$here/../lib/go.sh" "$here" build -o "$build/tests/s3_server" .
 PYTHONPATH=$here/../lib exec "$build/tests/isolate" --memory "$here/test_s3.py" \
     "$build/bin/concordctl" "$build/bin/concordkv" "$build/tests/s3_server" "$@"

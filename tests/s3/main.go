@@ -88,11 +88,6 @@ func main() {
 				return
 			}
 		}
-		// This version of gofakes3 takes an empty delimiter for a real one.
-		if query := r.URL.Query(); query.Has("delimiter") && query.Get("delimiter") == "" {
-			query.Del("delimiter")
-			r.URL.RawQuery = query.Encode()
-		}
 		s3.ServeHTTP(w, r)
 	}
 	log.Fatal(http.ListenAndServe(os.Args[1], http.HandlerFunc(guard)))

@@ -1,6 +1,6 @@
 #!/bin/sh
 # The jobs of .github/workflows have what their scripts need. A developer's machine
-# has more programs, a newer Go and the whole history, so no other test shows that.
+# has more programs and the whole history, so no other test shows that.
 set -eu
 dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT
@@ -39,28 +39,3 @@ awk '/^LABEL concordkv.image=(node|dropin)/ { n++; is_in = 1 } /^$/ { is_in = ha
     is_in && (/^(RUN|COPY|ADD) / || has_user && /^WORKDIR /) { print; n = -9 }
     is_in && /^USER / { has_user = 1 }
     END { exit n != 2 }' Dockerfile || fail 'BuildKit cannot give the settings to an empty image'
-
-# The Go of Debian 12 skips a newer module, and that is no pass. This mock vets all others.
-cat >"$dir/go" <<'END'
-#!/bin/sh
-case $* in
-'env GOVERSION') echo "$VERSION" ;;
-'env GOMOD') realpath "$(ls go.mod ../go.mod 2>/dev/null)" ;;
-*) [ "$VERSION" != go1.19.8 ] || [ "${PWD##*/}" != paced ] ;;
-esac
-END
-chmod +x "$dir/go"
-lints() { # version of Go, number of linters that pass
-    CI=true VERSION=$1 PATH=$dir:$PATH scripts/lint bench/drivers/peers/paced/main.go \
-        tests/porcupine/main.go >"$dir/out" 2>&1 || fail "the lint fails with $1: $(cat "$dir/out")"
-    grep -qx "$2 passed, 0 failed" "$dir/out" || fail "not $2 passed with $1: $(cat "$dir/out")"
-}
-lints go1.24.4 1
-lints go1.19.8 0
-grep -q 'skipped bench/drivers/peers' "$dir/out" || fail 'the lint does not name what it skips'
-
-# So what that Go skips must run on Debian 13.
-for stage in lint exporter; do
-    cat "$dir"/*.yml:* | grep -A 1 'suite: trixie' | grep -qE "scripts/check.* $stage\b" ||
-        fail "no job on Debian 13 runs the stage $stage"
-done

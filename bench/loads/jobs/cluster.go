@@ -40,7 +40,7 @@ func startCluster(driver string) (*cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, address := range strings.Split(addresses, ",") {
+	for address := range strings.SplitSeq(addresses, ",") {
 		c.nodes = append(c.nodes, redis.NewClient(&redis.Options{Addr: address, MaxRetries: -1}))
 	}
 	return c, nil

@@ -68,10 +68,10 @@ func startQueue(masterName string, sentinels []string, nJobs int) (*queue, error
 		waits:    make([]time.Duration, nJobs),
 		runs:     make([]int32, nJobs),
 	}
-	for i := 0; i < nProducers; i++ {
+	for range nProducers {
 		q.producers = append(q.producers, asynq.NewClient(store))
 	}
-	for i := 0; i < nWorkers; i++ {
+	for range nWorkers {
 		worker := asynq.NewServer(store, asynq.Config{
 			Concurrency: nThreads, Logger: messages,
 			RetryDelayFunc: func(int, error, *asynq.Task) time.Duration { return time.Second },
@@ -118,7 +118,7 @@ func (q *queue) enqueueAll(first, end int, length time.Duration) error {
 	const n = nProducers * nThreads
 	start, interval := time.Now(), length/time.Duration(end-first)
 	results := make(chan error, n)
-	for i := 0; i < n; i++ {
+	for i := range n {
 		go func(i int) {
 			var err error
 			for job := first + i; job < end && err == nil; job += n {
@@ -128,7 +128,7 @@ func (q *queue) enqueueAll(first, end int, length time.Duration) error {
 			results <- err
 		}(i)
 	}
-	for i := 0; i < n; i++ {
+	for range n {
 		if err := <-results; err != nil {
 			return err
 		}

@@ -17,7 +17,7 @@ import (
 	"log"
 	"os"
 	"runtime"
-	"sort"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -121,7 +121,7 @@ func measureLatency(command string) results {
 		})
 		all = append(all, times...)
 	}
-	sort.Slice(all, func(a, b int) bool { return all[a] < all[b] })
+	slices.Sort(all)
 	return results{"p50_ms": all[len(all)/2].Seconds() * 1000}
 }
 

@@ -37,7 +37,7 @@ var (
 	pause    = flag.Duration("pause", 0, "the mean pause of a client before it sends")
 )
 
-var nClaimed int64 // atomic: values that the clients have begun to send
+var nClaimed atomic.Int64 // values that the clients have begun to send
 
 type client struct {
 	conn    net.Conn
@@ -100,7 +100,7 @@ func (c *client) skipReply() {
 func (c *client) run(load string, end time.Time) {
 	for time.Now().Before(end) {
 		time.Sleep(time.Duration(c.random.ExpFloat64() * float64(*pause)))
-		limit, nRequests := atomic.AddInt64(&nClaimed, *pipeline), 0
+		limit, nRequests := nClaimed.Add(*pipeline), 0
 		c.out = c.out[:0]
 		for n := limit - *pipeline; n < limit && n < *count; n++ {
 			nRequests += c.add(load, n)

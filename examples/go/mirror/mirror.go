@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log"
+	"maps"
 	"os"
 	"regexp"
 
@@ -35,9 +36,7 @@ func scan(ctx context.Context, c *cluster.Cluster, prefix string) (keys []any, e
 // refreshed returns a copy with the present values of these keys.
 func refreshed(ctx context.Context, c *cluster.Cluster, old map[string]string, keys []any) (map[string]string, error) {
 	config := map[string]string{}
-	for key, value := range old {
-		config[key] = value
-	}
+	maps.Copy(config, old)
 	if len(keys) == 0 {
 		return config, nil
 	}

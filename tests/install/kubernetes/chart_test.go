@@ -53,7 +53,7 @@ func template(chart, values string, more ...string) []string {
 
 func parse(t *testing.T, text string) objects {
 	all := objects{}
-	for _, document := range strings.Split(text, "\n---\n") {
+	for document := range strings.SplitSeq(text, "\n---\n") {
 		o, err := decodeObject(document)
 		if strings.Contains(document, "apiVersion: monitoring.coreos.com/v1") {
 			custom := &unstructured.Unstructured{}

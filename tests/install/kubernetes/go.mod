@@ -1,7 +1,8 @@
 module concordkv/tests/install/kubernetes
 
-go 1.19
+go 1.27.0
 
+// The oldest Kubernetes that the chart supports, so that a newer field is an error.
 require (
 	k8s.io/api v0.26.15
 	k8s.io/apimachinery v0.26.15

@@ -45,7 +45,7 @@ func (p *pods) during(name string, n int, acked *[]string, step func()) {
 	func() {
 		defer func() { stop <- true }()
 		step()
-		for i := 0; i < n; i++ {
+		for i := range n {
 			p.awaitReady(i)
 		}
 		time.Sleep(time.Second)
@@ -101,7 +101,7 @@ func TestLifeLosesNoWrite(t *testing.T) {
 		p.stayUnready(0, 2)
 		p.start(1)
 	})
-	for i := 0; i < 3; i++ {
+	for i := range 3 {
 		info := p.ctl("exec --direct --endpoints " + p.host(i) + ":6379 INFO replication")
 		if !strings.Contains(info, fmt.Sprintf("node_id:%d", i+1)) {
 			t.Fatalf("pod %d is not node %d:\n%s", i, i+1, info)

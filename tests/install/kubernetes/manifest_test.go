@@ -54,7 +54,7 @@ func decodeObject(document string) (runtime.Object, error) {
 
 func decode(text string) (*manifest, error) {
 	m := &manifest{services: map[string]*core.Service{}}
-	for _, document := range strings.Split(text, "\n---\n") {
+	for document := range strings.SplitSeq(text, "\n---\n") {
 		object, err := decodeObject(document)
 		if err != nil {
 			return nil, err

@@ -193,7 +193,7 @@ func TestChartOnIPv6OutlivesMachine(t *testing.T) {
 
 func TestManifestsStartOnIPv6(t *testing.T) {
 	p := newPods(t, ipv6)
-	for i := 0; i < 3; i++ {
+	for i := range 3 {
 		p.start(i)
 	}
 	p.awaitReady(0, 1, 2)

@@ -87,7 +87,7 @@ func newPods(t *testing.T, family family) *pods {
 }
 
 func (p *pods) remove() {
-	for _, id := range strings.Fields(p.docker("ps", "-aq", "--filter", "label="+p.prefix)) {
+	for id := range strings.FieldsSeq(p.docker("ps", "-aq", "--filter", "label="+p.prefix)) {
 		if p.t.Failed() {
 			p.t.Log(p.docker("logs", "--tail", "20", id))
 		}

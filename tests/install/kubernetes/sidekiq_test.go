@@ -35,7 +35,7 @@ func (c *cluster) forward(client net.Conn) {
 
 // jobs returns the numbers that have this event in the journal of the application.
 func (c *cluster) jobs(event string) (numbers []string) {
-	for _, line := range strings.Split(string(c.file("journal")), "\n") {
+	for line := range strings.SplitSeq(string(c.file("journal")), "\n") {
 		if words := strings.Fields(line); len(words) >= 3 && words[0] == event {
 			numbers = append(numbers, words[2])
 		}

@@ -93,7 +93,7 @@ func asynqEnqueue(connection asynq.RedisConnOpt, nThreads int, options ...asynq.
 	producer := asynq.NewClient(connection)
 	var threads sync.WaitGroup
 	threads.Add(nThreads)
-	for first := 0; first < nThreads; first++ {
+	for first := range nThreads {
 		go func(job int) {
 			defer threads.Done()
 			for ; job < nJobs; job += nThreads {

@@ -77,7 +77,7 @@ func (c client) hold(name string) {
 
 // clients calls step with 0, 1 and so on in each of n goroutines. It does not return.
 func clients(n int, step func(c client, i int)) {
-	for id := 0; id < n; id++ {
+	for id := range n {
 		go func(c client) {
 			for i := 0; ; i++ {
 				step(c, i)

@@ -11,7 +11,7 @@ import (
 func plainLoad() {
 	db, c := connect(15), client(fmt.Sprint(os.Getpid()))
 	// Fill the pool, as in a busy application: a retry then needs no new connection.
-	for i := 0; i < 4; i++ {
+	for range 4 {
 		go db.BRPop(context.Background(), time.Second, "empty")
 	}
 	clients(1, func(_ client, i int) {

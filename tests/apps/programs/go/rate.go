@@ -17,9 +17,9 @@ const burst = 10 // LIMIT of ../../checks.py
 func rateLoad() {
 	limiter := redis_rate.NewLimiter(connect(10))
 	limit := redis_rate.Limit{Rate: 1, Period: 24 * time.Hour, Burst: burst}
-	var newest int64
+	var newest atomic.Int64
 	clients(3, func(c client, i int) {
-		user := atomic.LoadInt64(&newest)
+		user := newest.Load()
 		if i%2 == 1 {
 			user = rand.Int63n(user + 1)
 		}
@@ -28,7 +28,7 @@ func rateLoad() {
 			return err == nil && result.Allowed > 0, err
 		})
 		if !ok && err == nil {
-			atomic.CompareAndSwapInt64(&newest, user, user+1)
+			newest.CompareAndSwap(user, user+1)
 		}
 	})
 }

@@ -26,8 +26,7 @@ func connect(db int) *redis.Client {
 
 // refusal turns the error for the lock of another client into a result.
 func refusal(err error) (bool, error) {
-	var taken *redsync.ErrTaken
-	if errors.As(err, &taken) {
+	if _, ok := errors.AsType[*redsync.ErrTaken](err); ok {
 		return false, nil
 	}
 	return err == nil, err

@@ -98,7 +98,6 @@ func rueidisLoad() {
 	}
 	counts := []*int64{&hits, repeat(write), compete(option, &holders), compete(option, &holders)}
 	for _, db := range []rueidis.Client{writer, must(rueidis.NewClient(option))} {
-		db := db
 		aside := must(rueidisaside.NewClient(rueidisaside.ClientOption{ClientOption: option}))
 		readers = append(readers, func(key int) string {
 			reply := db.DoCache(ctx, db.B().Get().Key(fmt.Sprint("plain", key)).Cache(), time.Hour)
@@ -112,7 +111,6 @@ func rueidisLoad() {
 		})
 	}
 	for _, read := range readers {
-		read := read
 		counts = append(counts, repeat(func(key int) { read(key) }))
 	}
 	for input := bufio.NewScanner(os.Stdin); input.Scan(); {
