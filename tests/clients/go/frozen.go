@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"crypto/tls"
-	"errors"
 	"fmt"
 	"net"
 	"strconv"
@@ -18,23 +17,16 @@ import (
 // connectQuick has the settings of examples/DIRECT.md.
 func connectQuick(nodes []string) *redis.Client {
 	const limit = 400 * time.Millisecond
-	config := tlsConfig()
-	dial := func(_ context.Context, network, address string) (c net.Conn, err error) {
-		dialer := &net.Dialer{Timeout: limit}
-		if config == nil {
-			c, err = dialer.Dial(network, address)
-		} else {
-			c, err = tls.DialWithDialer(dialer, network, address, config)
-		}
-		if err != nil { // go-redis keeps a Sentinel after the original timeout error
-			return nil, errors.New(err.Error())
-		}
-		return c, nil
+	dialer := &net.Dialer{Timeout: limit} // DialTimeout would also end the search for a Sentinel
+	dial := dialer.DialContext
+	if config := tlsConfig(); config != nil {
+		dial = (&tls.Dialer{NetDialer: dialer, Config: config}).DialContext
 	}
 	client := redis.NewFailoverClient(&redis.FailoverOptions{
 		MasterName: "concordkv", SentinelAddrs: nodes,
 		Password: password, SentinelPassword: password,
 		Dialer: dial, ReadTimeout: limit, WriteTimeout: limit,
+		DialerRetries:   1,     // else a frozen node is dialed five times
 		ConnMaxIdleTime: limit, // else each idle connection must time out
 		MaxRetries:      -1,    // else each timeout counts four times
 	})
@@ -54,9 +46,8 @@ func write(ctx context.Context, client redis.Cmdable) {
 
 func inParallel(n int, f func(i int)) {
 	var all sync.WaitGroup
-	all.Add(n)
-	for i := 0; i < n; i++ {
-		go func(i int) { defer all.Done(); f(i) }(i)
+	for i := range n {
+		all.Go(func() { f(i) })
 	}
 	all.Wait()
 }

@@ -14,7 +14,7 @@ import (
 )
 
 // connectReloading has the settings of examples/DIRECT.md. Without them, the library keeps
-// the address of a dead master until its map of slots is 10 s old.
+// the address of a dead master until its map of slots is 60 s old.
 func connectReloading(nodes []string) *redis.ClusterClient {
 	config := tlsConfig()
 	var client *redis.ClusterClient
@@ -31,7 +31,7 @@ func connectReloading(nodes []string) *redis.ClusterClient {
 		return c, err
 	}
 	client = redis.NewClusterClient(&redis.ClusterOptions{
-		Addrs: nodes, Password: password, Dialer: dial, ReadTimeout: 6 * time.Second,
+		Addrs: nodes, Password: password, Dialer: dial, DialerRetries: 1, ReadTimeout: 6 * time.Second,
 	})
 	return client
 }

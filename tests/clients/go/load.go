@@ -124,6 +124,13 @@ func (w *worker) attempt(what string, f func(c redis.UniversalClient) error) out
 		return conflict
 	}
 	name, ok := retriable(err)
+	if _, moved := redis.IsMovedError(err); moved && w.load.o.cluster {
+		name, ok = "MOVED", true // the library has spent its tries on the dead leader
+	}
+	if w.load.o.sentinel && (errors.Is(err, redis.ErrClosed) ||
+		strings.HasSuffix(err.Error(), "connection is not usable")) {
+		name, ok = "connection", true // +switch-master has closed it during its handshake
+	}
 	if !ok {
 		die("worker %d: %s: %v", w.number, what, err)
 	}
