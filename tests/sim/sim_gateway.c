@@ -453,7 +453,11 @@ static void run_lone_fault(struct sim_gateway *g)
     g->has_large_values = keeps_link;
     g->bytes_per_s = g->lone_fault == SIM_LONE_SLOW_LINK ? SLOW_BYTES_PER_S : 0;
     g->wait_ms = LONE_WAIT_MS;
-    g->may_fail = g->may_lose_session = g->is_ending = false;
+    /* With the end of a session, users build backlogs. Slow applying can make
+     * those last longer than the wait. */
+    g->may_fail = g->lone_fault == SIM_LONE_SESSION_END &&
+                  g->sim->options.snapshot_work_us != 0;
+    g->may_lose_session = g->is_ending = false;
     sim_users_write_off_jobs(g);
     start(g);
     for (unsigned i = 0; i <= LONE_FAULTS && !g->sim->failed; i++) {
