@@ -143,6 +143,8 @@ void info_parse(struct node_info *info, const char *reply)
     info_text(reply, "clock_offset_ms", value, sizeof(value));
     info->has_clock_offset =
         number_parse(bytes_of(value), &info->clock_offset_ms);
+    info_text(reply, "paused_actions", value, sizeof(value));
+    info->are_writes_paused = value[0] != '\0' && strcmp(value, "none") != 0;
     info_text(reply, "raft_role", value, sizeof(value));
     for (size_t i = 1; i < sizeof(roles) / sizeof(roles[0]); i++) {
         if (strcmp(value, roles[i]) == 0) {

@@ -94,6 +94,7 @@ struct node_info {
     char version[INFO_TEXT_MAX];
     char level_held_reason[INFO_TEXT_MAX];
     char closed_by[INFO_WORD_MAX]; /* "restore", "move", "none"; or "" */
+    bool are_writes_paused;        /* by CLIENT PAUSE */
     char change_reason[INFO_WORD_MAX], change_sickness[INFO_WORD_MAX];
     unsigned n_voters;
     struct info_voter voters[CLUSTER_MEMBERS_MAX];

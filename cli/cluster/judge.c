@@ -191,6 +191,12 @@ static void find_warnings(struct verdict *v, const struct cluster_node *node,
             "import --follow' has stopped, run it again; end the move with "
             "--finish or --abort");
     }
+    if (info->are_writes_paused) {
+        add(v, FINDING_WARNING, "pause", node,
+            "writes are paused on node %" PRIu64
+            "; to end that, run 'concordctl exec CLIENT UNPAUSE'",
+            info->node_id);
+    }
     if (info->no_space != 0) {
         add(v, FINDING_WARNING, "disk", node,
             "the disk is full on node %" PRIu64

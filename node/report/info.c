@@ -70,6 +70,7 @@ static void put_clients(struct report *r, const struct info_facts *f)
                   "Clients with a subscription.");
     report_field(r, "watching_clients", f->service->n_watching);
     report_field(r, "total_watched_keys", f->service->n_watched);
+    report_text(r, "paused_actions", f->service->paused_actions);
     report_field(r, "tracking_clients", f->service->n_tracking);
     report_field(r, "tracking_total_items", f->service->n_tracked);
     report_field(r, "tracking_evicted_items", f->service->n_tracking_evictions);

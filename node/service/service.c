@@ -498,6 +498,7 @@ void service_get_stats(const struct service *service, struct service_stats *out)
     out->n_tracking = s->clients->tracking.n_clients;
     out->n_tracked = s->clients->tracking.index.by_hash.n;
     out->n_blocked = s->clients->blocked.n + pause_count(s);
+    out->paused_actions = pause_actions(s);
     out->n_subscribers = s->clients->channels.n_subscribers;
     out->n_channels = s->clients->channels.n[CHANNEL_PLAIN];
     out->n_patterns = s->clients->channels.n[CHANNEL_PATTERN];

@@ -46,10 +46,11 @@ struct service_stats {
     /* Unanswered writes that a gateway has sent in batches; not yet in
      * n_writes. */
     uint64_t n_batched_writes;
-    uint64_t n_hits, n_misses; /* keys that reads looked up */
-    uint64_t commands_per_s;   /* over the last second or more */
-    uint64_t n_operating;      /* clients in WAIT, SAVE or the like */
-    uint64_t n_blocked;        /* clients in BLPOP or the like */
+    uint64_t n_hits, n_misses;  /* keys that reads looked up */
+    uint64_t commands_per_s;    /* over the last second or more */
+    uint64_t n_operating;       /* clients in WAIT, SAVE or the like */
+    uint64_t n_blocked;         /* clients in BLPOP or the like */
+    const char *paused_actions; /* by CLIENT PAUSE; a static string */
     /* Elements pushed back because the blocked client that they were popped for
      * had left. */
     uint64_t n_returned;

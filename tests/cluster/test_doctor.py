@@ -197,6 +197,14 @@ class Doctor(unittest.TestCase):
             until(lambda: leader.info()['maxmemory_stage'] != '0')
         self.assertNotIn(str(follower.number), changes())
 
+    def test_pause_is_reported_until_the_advice_ends_it(self):
+        c = self.enterContext(Cluster(CTL, PROGRAM, 1, *SMALL_LOG)).start()
+        c.ctl('exec CLIENT PAUSE 3600000 WRITE')
+        self.assertIn('writes are paused on node 1', c.ctl('doctor', code=3))
+        c.ctl(re.search(r"warning: writes are paused .* 'concordctl (.*)'",
+                        c.ctl.run('wait-healthy').stderr)[1])
+        self.assertNotIn('paused', c.ctl.run('wait-healthy').stderr)
+
     def test_pilot_is_not_ready(self):
         c = self.enterContext(Cluster(CTL, PROGRAM, 2, *SMALL_LOG, '--listen-http', '',
                                       '--allow-unprotected', 'yes'))

@@ -101,6 +101,13 @@ uint64_t pause_count(const struct core *s)
     return n;
 }
 
+const char *pause_actions(const struct core *s)
+{
+    const struct pause *p = &s->clients->pause;
+
+    return p->until_ms == 0 ? "none" : p->holds_reads ? "all" : "write";
+}
+
 static uint64_t end_ms(const struct core *s)
 {
     const struct pause *p = &s->clients->pause;

@@ -38,6 +38,8 @@ void pause_check(struct session *session, uint32_t argc,
                  const struct bytes *argv);
 /* The number of sessions that are held. */
 uint64_t pause_count(const struct core *s);
+/* What the pause holds back, in the words of Valkey: none, write or all. */
+const char *pause_actions(const struct core *s);
 void pause_timer(struct core *s);
 uint64_t pause_deadline_ms(const struct core *s);
 
