@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/prctl.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include "util/file.h"
@@ -31,4 +32,15 @@ pid_t child_start(const char *const *argv, int (*prepare)(void *ctx), void *ctx)
     }
     fprintf(stderr, "cannot start %s: %s\n", argv[0], strerror(errno));
     _exit(127);
+}
+
+int child_run(const char *const *argv, int (*prepare)(void *ctx), void *ctx)
+{
+    pid_t pid = child_start(argv, prepare, ctx);
+    int status = -1;
+
+    while (pid > 0 && waitpid(pid, &status, 0) < 0 && errno == EINTR) {
+        (void)kill(pid, SIGKILL);
+    }
+    return status;
 }

@@ -10,5 +10,8 @@
  * and returns 0 or -1. Returns the pid, or -1 with errno. */
 pid_t child_start(const char *const *argv, int (*prepare)(void *ctx),
                   void *ctx);
+/* The same, but wait for the child. A signal that interrupts the wait stops the
+ * child. Returns the status of waitpid, or -1. */
+int child_run(const char *const *argv, int (*prepare)(void *ctx), void *ctx);
 
 #endif

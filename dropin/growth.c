@@ -6,7 +6,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "dropin/child.h"
@@ -179,10 +178,8 @@ static void remove_member(const struct move *m, const char *password)
                            recorded(m, GROWTH_ENDPOINTS),
                            tls,
                            NULL};
-    pid_t pid = child_start(words, set_login, &password);
-    int status = -1;
 
-    if (pid < 0 || waitpid(pid, &status, 0) != pid || status != 0) {
+    if (child_run(words, set_login, &password) != 0) {
         server_log_event(EVENT_WARN, "member_not_removed error=\"run "
                                      "'concordctl member remove 1'\"");
     }

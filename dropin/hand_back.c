@@ -4,6 +4,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -18,6 +19,7 @@
 #include "dropin/restore.h"
 #include "dropin/volume.h"
 #include "node/rdb/rdb_known.h"
+#include "util/byte.h"
 #include "util/growth_record.h"
 
 enum { WORDS_MAX = 64, COPY_BYTES = 1 << 30 };
@@ -26,8 +28,14 @@ struct hand_back {
     struct volume volume;
     char dir[FILE_PATH_MAX];
     char rdb[FILE_PATH_MAX], aof[FILE_PATH_MAX]; /* until they are complete */
-    bool is_from_cluster, writes_aof, is_done;
+    bool is_from_cluster, writes_aof;
+    struct cluster_pause pause; /* if is_from_cluster */
+    /* The command line of the export, with space for one more word. */
+    const char *words[WORDS_MAX + 2];
+    size_t n_words;
 };
+
+static volatile sig_atomic_t stop_signal;
 
 /* After an earlier run, Redis may have had the other setting of appendonly. */
 static bool is_newer(const struct volume *v, const struct source *s)
@@ -61,43 +69,85 @@ static int plan(struct hand_back *h, struct err_info *info)
                        "directory, or remove CONCORDKV_ENDPOINTS",
                        v->node);
     }
-    if (h->is_from_cluster || volume_has(v->node)) {
+    if (h->is_from_cluster) {
+        return cluster_pause_init(&h->pause, info);
+    }
+    if (volume_has(v->node)) {
         return 0;
     }
-    /* An earlier run has ended the move to a cluster. */
-    h->is_done = volume_has(v->returned) && v->rdb.state == SOURCE_OWN;
-    return h->is_done ? 0
-                      : err_set(info, ERR_NOTFOUND,
-                                "%s is missing: set CONCORDKV_ENDPOINTS if its "
-                                "data has moved to a cluster",
-                                v->node);
+    /* An earlier run has deleted the record of the cluster, which may have
+     * accepted writes since. */
+    if (volume_has(v->returned) && v->rdb.state == SOURCE_OWN) {
+        return err_set(info, ERR_EXISTS,
+                       "%s is from an earlier run: start Redis on it, or set "
+                       "CONCORDKV_ENDPOINTS to export the cluster again",
+                       v->rdb.path);
+    }
+    return err_set(info, ERR_NOTFOUND,
+                   "%s is missing: set CONCORDKV_ENDPOINTS if its data has "
+                   "moved to a cluster",
+                   v->node);
 }
 
-static int export_rdb(const struct hand_back *h, char **options,
-                      struct err_info *info)
+/* Whether concordctl would write no RDB file with this option. */
+static bool prevents_rdb(const char *option)
 {
-    const char *words[WORDS_MAX] = {"concordctl", "export", h->rdb,
-                                    "--format=rdb", "--all-dbs"};
-    size_t n = 5;
-    int status = -1;
-    pid_t pid;
+    struct bytes name = {(const uint8_t *)option, strcspn(option, "=")};
 
+    return bytes_is(name, "--format") || bytes_is(name, "--help") ||
+           bytes_is(name, "-h") || bytes_is(name, "--version");
+}
+
+static int discard_output(void *ctx)
+{
+    (void)ctx;
+    return freopen("/dev/null", "w", stdout) != NULL ? 0 : -1;
+}
+
+/* Build the command line, so that a wrong option fails before the pause. */
+static int plan_export(struct hand_back *h, char **options,
+                       struct err_info *info)
+{
+    const char *const first[] = {"concordctl", "export", h->rdb, "--format=rdb",
+                                 "--all-dbs"};
+
+    memcpy(h->words, first, sizeof first);
+    h->n_words = sizeof first / sizeof *first;
     if (!h->is_from_cluster) {
-        words[n++] = "--from-backup";
-        words[n++] = h->volume.node;
+        h->words[h->n_words++] = "--from-backup";
+        h->words[h->n_words++] = h->volume.node;
     }
-    while (*options != NULL && n < WORDS_MAX - 1) {
-        words[n++] = *options++;
+    for (; *options != NULL && h->n_words < WORDS_MAX; options++) {
+        if (prevents_rdb(*options)) {
+            return err_set(info, ERR_INVALID,
+                           "--to-redis has no option %.*s; see 'redis-server "
+                           "--help'",
+                           (int)strcspn(*options, "="), *options);
+        }
+        h->words[h->n_words++] = *options;
     }
     if (*options != NULL) {
         return err_set(info, ERR_INVALID, "--to-redis has too many arguments");
     }
+    /* With --help, concordctl only parses the options. */
+    h->words[h->n_words] = "--help";
+    int status = child_run(h->words, discard_output, NULL);
+    h->words[h->n_words] = NULL;
+    return status == 0 ? 0
+                       : err_set(info, ERR_INVALID,
+                                 "cannot export the data: correct the option "
+                                 "above");
+}
+
+static int export_rdb(const struct hand_back *h, struct err_info *info)
+{
+    int status = -1;
+
     /* The rest of a container may be small or read-only. The files of Redis
      * belong in its volume, also in an anonymous one. */
     if (setenv("TMPDIR", h->dir, 0) != 0 ||
         setenv("CONCORDCTL_EPHEMERAL", "", 1) != 0 ||
-        (pid = child_start(words, NULL, NULL)) < 0 ||
-        waitpid(pid, &status, 0) < 0 || status != 0) {
+        (status = child_run(h->words, NULL, NULL)) != 0) {
         return err_set(info, ERR_IO, "cannot export the data: %s",
                        WIFSIGNALED(status)
                            ? "the export was killed; give the container more "
@@ -175,22 +225,35 @@ static int install(const struct hand_back *h, struct err_info *info)
     return rc;
 }
 
-static int write_files(const struct hand_back *h, char **options,
-                       struct err_info *info)
+static void note_signal(int number)
 {
-    int rc = h->is_from_cluster ? cluster_pause(info) : 0;
+    stop_signal = number;
+}
 
-    rc = rc != 0 ? rc : export_rdb(h, options, info);
+/* SIGINT and SIGTERM fail the current step, so that the pause is ended. */
+static int write_files(const struct hand_back *h, struct err_info *info)
+{
+    const struct sigaction action = {.sa_handler = note_signal};
+    const struct cluster_pause *pause = h->is_from_cluster ? &h->pause : NULL;
+
+    (void)sigaction(SIGINT, &action, NULL);
+    (void)sigaction(SIGTERM, &action, NULL);
+    int rc = pause != NULL ? cluster_pause_begin(pause, info) : 0;
+    rc = rc != 0 || stop_signal != 0 ? rc : export_rdb(h, info);
+    rc = rc == 0 && stop_signal != 0 ? ERR_STOPPED : rc;
     rc = rc != 0 || !h->writes_aof ? rc : copy_as_aof(h, info);
+    rc = rc != 0 || pause == NULL ? rc : cluster_pause_check(pause, info);
     rc = rc != 0 ? rc : install(h, info);
     (void)file_unlink(h->rdb);
     (void)file_unlink(h->aof);
     /* After an earlier success, Redis can still start on that export. */
-    if (rc != 0 && h->is_from_cluster && !volume_has(h->volume.returned)) {
-        cluster_unpause();
+    if (rc != 0 && pause != NULL && !volume_has(h->volume.returned)) {
+        cluster_pause_end(pause);
     }
-    return rc != 0 || !h->is_from_cluster ? rc
-                                          : growth_forget(h->volume.node, info);
+    if (rc != 0 && stop_signal != 0) {
+        _exit(128 + stop_signal);
+    }
+    return rc != 0 || pause == NULL ? rc : growth_forget(h->volume.node, info);
 }
 
 int hand_back_run(char **args, struct err_info *info)
@@ -219,7 +282,8 @@ int hand_back_run(char **args, struct err_info *info)
     }
     int rc = volume_examine(v, info);
     rc = rc != 0 ? rc : plan(&h, info);
-    rc = rc != 0 || h.is_done ? rc : write_files(&h, args, info);
+    rc = rc != 0 ? rc : plan_export(&h, args, info);
+    rc = rc != 0 ? rc : write_files(&h, info);
     if (rc == 0) {
         fprintf(stderr,
                 "concordkv-dropin: wrote %s%s%s; now start the image of Redis, "

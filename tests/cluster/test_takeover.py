@@ -5,6 +5,7 @@ import contextlib
 import os
 import re
 import shutil
+import signal
 import socket
 import subprocess
 import tempfile
@@ -445,13 +446,17 @@ class Takeover(unittest.TestCase):
         self.node.stop()
         self.assertIn('cannot export', self.to_redis('--no-such-option', code=1))
         self.to_redis()
-        self.to_redis()
-        self.assertEqual(self.jobs_in_redis(*AOF, push='c'), ['a', 'b'])
+        # The cluster is used again, so that the export is outdated.
+        cluster.ctl('exec CLIENT UNPAUSE')
+        cluster.ctl('exec LSET jobs 1 later')
+        self.assertIn('is from an earlier run', self.to_redis(code=1))
         self.env['CONCORDKV_ENDPOINTS'] = cluster.nodes[0].address
+        self.to_redis()
+        self.assertEqual(self.jobs_in_redis(*AOF, push='c'), ['a', 'later'])
         self.refused('a gateway would hide', *AOF)
         self.refused('a gateway would hide')
         del self.env['CONCORDKV_ENDPOINTS'], self.env['CONCORDKV_JOIN']
-        self.assertEqual(self.jobs(*AOF), ['a', 'b', 'c'])
+        self.assertEqual(self.jobs(*AOF), ['a', 'later', 'c'])
 
     def test_cluster_that_goes_back_acknowledges_no_later_write(self):
         cluster = self.enterContext(Cluster(CTL, PROGRAM, 3)).start()
@@ -460,22 +465,80 @@ class Takeover(unittest.TestCase):
         self.jobs()
         self.node.stop()
         lost.stop()
-        self.assertIn('name only the others', self.to_redis(code=1))
+        errors = self.to_redis(code=1)
+        self.assertIn('name only the others', errors)
+        self.assertIn(f"still be paused; when it answers, run 'concordctl -e {lost.address} ",
+                      errors)
+        self.assertNotIn('accepts writes again', errors)
         self.env['CONCORDKV_ENDPOINTS'] = ','.join(node.address for node in others)
-        self.assertIn('cannot export', self.to_redis('--no-such-option', code=1))
         clients = [self.enterContext(Connection(node.port)) for node in others]
+        for option in '--no-such-option', '--format=json', '--help':
+            self.assertNotIn('pausing', self.to_redis(option, code=1))
         for client in clients:
             client.call('RPUSH', 'jobs', 'a')
 
-        self.assertIn('CLIENT UNPAUSE', self.to_redis())
+        advice = re.search(r"'concordctl (.*)'", self.to_redis())[1]
         for client, node in zip(clients, others):
             self.assertRaises(OSError, client.call, 'PING')
             self.enterContext(Connection(node.port)).send(['RPUSH', 'jobs', 'late'])
             until(lambda: int(node.info()['blocked_clients']) == 1, 'the write is held')
         self.assertEqual(others[0].call('LRANGE', 'jobs', 0, -1), ['a', 'a'])
         self.assertEqual(self.jobs_in_redis(push='b'), ['a', 'a'])
-        Ctl(CTL, at=others)('exec CLIENT UNPAUSE')
+        Ctl(CTL, env={'CONCORDCTL_VOLUME': str(self.dir)})(advice)
         until(lambda: others[0].call('LLEN', 'jobs') == 4, 'the advice ends the pause')
+
+    def begin_held_export(self):
+        """Start --to-redis with a concordctl whose export waits for a line on stdin."""
+        folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        wrapper = folder / 'concordctl'
+        wrapper.write_text(f'#!/bin/sh\ncase "$*" in *--help) ;; export*) echo held && read -r _'
+                           f'\nesac\nexec {Path(CTL).resolve()} "$@"\n')
+        wrapper.chmod(0o755)
+        process = self.enterContext(subprocess.Popen(
+            [shutil.copy(DROPIN, folder), '--to-redis', self.dir], env=self.env, text=True,
+            stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE))
+        self.assertEqual(process.stdout.readline(), 'held\n')
+        return process
+
+    def test_export_whose_pause_is_lost_or_interrupted_is_not_installed(self):
+        cluster = self.enterContext(Cluster(CTL, PROGRAM, 3)).start()
+        restarted = cluster.nodes[2]
+        self.env['CONCORDKV_ENDPOINTS'] = cluster.endpoints()
+        self.jobs()
+        self.node.stop()
+
+        def check_failure(process, code, text):
+            errors = process.communicate('\n', timeout=2 * WAIT_S)[1]
+            self.assertEqual(process.returncode, code, errors)
+            self.assertIn(text, errors)
+            self.assertFalse((self.dir / 'dump.rdb').exists())
+            self.assertEqual({node.info()['paused_actions'] for node in cluster.nodes}, {'none'})
+
+        process = self.begin_held_export()
+        restarted.kill()
+        cluster.start()
+        restarted.call('RPUSH', 'jobs', 'a')
+        check_failure(process, 1, f'{restarted.address} may have accepted writes')
+        for number in signal.SIGINT, signal.SIGTERM:
+            process = self.begin_held_export()
+            process.send_signal(number)
+            check_failure(process, 128 + number, 'the cluster accepts writes again')
+        self.to_redis()
+        self.assertEqual(self.jobs_in_redis(push='b'), ['a'])
+
+    def test_login_of_the_first_endpoint_pauses_all(self):
+        password = self.root / 'password'
+        password.write_text('open,sesame%\n')
+        cluster = self.enterContext(Cluster(CTL, PROGRAM, 2, '--password-file', password))
+        cluster.ctl.words += '--password-file', password
+        cluster.start().ctl('exec RPUSH jobs a')
+        self.env['CONCORDKV_ENDPOINTS'] = cluster.endpoints()
+        self.start()
+        until((self.dir / 'concordkv.names').exists)
+        self.node.kill()
+        self.env['CONCORDKV_ENDPOINTS'] = f'redis://:open%2Csesame%25@{cluster.endpoints()}'
+        self.assertNotIn('sesame', self.to_redis())
+        self.assertEqual(self.jobs_in_redis(push='b'), ['a'])
 
     def test_first_start_is_never_empty_next_to_data(self):
         self.in_redis('RPUSH jobs a', options=AOF)
