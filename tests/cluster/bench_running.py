@@ -199,6 +199,9 @@ class Running(unittest.TestCase):
         self.assertEqual(bench.returncode, 2, errors)
         self.assertIn('may still write keys', errors)
 
+    def test_host_after_h_is_rejected(self):
+        self.finish(self.begin('-h', '127.0.0.1'), 2, 'is not an option')
+
     def test_examples_of_the_help_succeed(self):
         examples = re.findall(r'^  concordkv-bench -e 127.0.0.1:7001 (.*)',
                               subprocess.check_output([BENCH, '--help'], text=True), re.M)

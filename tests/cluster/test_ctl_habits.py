@@ -71,6 +71,14 @@ class Habits(unittest.TestCase):
         for line in '-p 1 set k v -h backup', 'set k v -h backup', 'put k v -h host', '-h set k v':
             self.assertIn('--endpoints', self.ctl(line, code=2))
 
+    def test_option_with_a_typographic_dash_deletes_nothing(self):
+        for line in 'del other \u2014dry-run', 'exec del other \u2013db=1':
+            self.assertIn('two hyphens', self.ctl(line, code=2))
+        self.assertEqual(self.keys(), KEYS)
+        for value in '\u2014', '\u2014word', '-- \u2014dry-run':
+            self.ctl(f'put other {value}')
+            self.assertEqual(self.ctl('get other'), value.split()[-1] + '\n')
+
     def test_warning_reaches_a_pipe_with_the_result(self):
         for line, warning in (('scan o*', 'taken literally'), ('scan 0', 'not a cursor'),
                               ('get other --db 1 --db 0', 'different values'),
