@@ -47,7 +47,7 @@ int daemon_alone_check(const struct daemon *d, struct err_info *info)
         last_members_load(d->config->data_dir, &index, &conf) != 0) {
         return 0;
     }
-    for (; n < conf.n && n < CLUSTER_MEMBERS_MAX; n++) {
+    for (; n < conf.n; n++) {
         members[n].id = conf.servers[n].id;
         snprintf(members[n].address, sizeof members[n].address, "%s",
                  conf.servers[n].address);

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/wire/address.h"
 #include "util/block.h"
 
 /* Limit of terms and indexes. libraft would adopt a huge term, which leaves no
@@ -78,18 +79,16 @@ static void configuration_item_get(struct byte_reader *r,
     }
 }
 
-enum { CONFIGURATION_SERVERS_MAX = 64 };
-
 int wire_configuration_check(const void *data, size_t size)
 {
-    struct configuration_item items[CONFIGURATION_SERVERS_MAX];
+    struct configuration_item items[CLUSTER_MEMBERS_MAX];
     struct byte_reader r = byte_reader(data, size);
     uint64_t n;
     if (byte_get_u8(&r) != 1) {
         return ERR_PROTOCOL;
     }
     n = byte_get_u64(&r);
-    if (r.failed || n == 0 || n > CONFIGURATION_SERVERS_MAX) {
+    if (r.failed || n == 0 || n > CLUSTER_MEMBERS_MAX) {
         return ERR_PROTOCOL;
     }
     for (uint64_t i = 0; i < n; i++) {

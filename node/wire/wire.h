@@ -267,7 +267,8 @@ void wire_entry_share(struct wire_frame *f, uint8_t kind, uint64_t term,
                       void *block, const void *data, uint32_t size);
 
 /* Check an encoded configuration completely, and decode it into memory of
- * raft_malloc (caller frees). Errors: ERR_PROTOCOL, ERR_NOMEM. */
+ * raft_malloc (caller frees). It has at most CLUSTER_MEMBERS_MAX servers.
+ * Errors: ERR_PROTOCOL, ERR_NOMEM. */
 int wire_configuration_check(const void *data, size_t size);
 int wire_configuration_decode(const void *data, size_t size,
                               struct raft_configuration *out);

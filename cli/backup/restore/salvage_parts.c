@@ -39,7 +39,7 @@ static int add_position(struct salvage_parts *p, uint64_t index, uint64_t term,
 static void take_members(struct salvage_parts *p, uint64_t index,
                          struct raft_configuration *conf)
 {
-    if (index > p->members_index && conf->n <= CLUSTER_MEMBERS_MAX) {
+    if (index > p->members_index) {
         p->members_index = index;
         p->n_members = conf->n;
         for (unsigned i = 0; i < conf->n; i++) {

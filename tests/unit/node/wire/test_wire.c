@@ -4,11 +4,13 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include <cmocka.h>
 
+#include "node/wire/address.h"
 #include "node/wire/wire.h"
 #include "util/block.h"
 #include "tests/lib/golden.h"
@@ -397,6 +399,22 @@ static void test_wire_configuration_is_checked(void **state)
     assert_int_equal(wire_configuration_check(conf, size), ERR_PROTOCOL);
 }
 
+static void test_wire_configuration_above_the_limit_is_rejected(void **state)
+{
+    uint8_t conf[1024];
+    char address[16];
+    (void)state;
+    for (unsigned n = CLUSTER_MEMBERS_MAX; n <= CLUSTER_MEMBERS_MAX + 1; n++) {
+        size_t size = configuration(conf, n, 2, "two:2", RAFT_VOTER);
+        for (unsigned id = 3; id <= n; id++) {
+            snprintf(address, sizeof address, "node:%u", id);
+            size += put_server(conf + size, id, address, RAFT_VOTER);
+        }
+        assert_int_equal(wire_configuration_check(conf, size),
+                         n > CLUSTER_MEMBERS_MAX ? ERR_PROTOCOL : 0);
+    }
+}
+
 static void test_wire_snapshot_offer_is_checked(void **state)
 {
     struct wire_message m = harness_message(WIRE_INSTALL_SNAPSHOT);
@@ -600,6 +618,7 @@ int main(void)
         cmocka_unit_test(test_wire_entries_round_trip),
         cmocka_unit_test(test_wire_invalid_entries_are_rejected),
         cmocka_unit_test(test_wire_configuration_is_checked),
+        cmocka_unit_test(test_wire_configuration_above_the_limit_is_rejected),
         cmocka_unit_test(test_wire_snapshot_offer_is_checked),
         cmocka_unit_test(test_wire_unknown_type_and_flags_are_rejected),
         cmocka_unit_test(test_wire_memory_max_round_trips),
