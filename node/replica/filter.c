@@ -221,6 +221,7 @@ bool filter_message(struct replica *r, struct raft_message *m)
     case RAFT_INSTALL_SNAPSHOT:
         return filter_offer(r, &m->install_snapshot);
     case RAFT_TIMEOUT_NOW:
+        leader_transfer_accept(r, m->timeout_now.term);
         /* While loading it would give the leadership back. */
         return voting_may_campaign(r) && !replica_is_loading(r);
     }

@@ -95,6 +95,13 @@ bool leader_transfer_abstains(const struct replica *r)
     return r->driver.now_ms < r->transfer.abstain_until_ms;
 }
 
+void leader_transfer_accept(struct replica *r, uint64_t term)
+{
+    if (term > r->transfer.term) {
+        r->transfer.abstain_until_ms = 0;
+    }
+}
+
 static void begin_round(struct replica *r)
 {
     r->transfer.round_index = raft_last_index(&r->raft);

@@ -71,5 +71,8 @@ bool leader_transfer_has_failed(const struct replica *r);
 /* Whether this node has just given up as a sick leader, and must not campaign.
  */
 bool leader_transfer_abstains(const struct replica *r);
+/* The leader of `term` hands over to this node, and refuses writes until then.
+ * If that leader is a later one, stop abstaining. */
+void leader_transfer_accept(struct replica *r, uint64_t term);
 
 #endif

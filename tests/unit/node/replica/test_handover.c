@@ -428,6 +428,34 @@ static void test_handover_stuck_leader_resigns_and_abstains(void **state)
     harness_close(&s);
 }
 
+static void test_handover_back_to_an_abstaining_node_succeeds(void **state)
+{
+    struct wire_message m = harness_message(WIRE_TIMEOUT_NOW);
+    struct raft_timeout_now *request = &m.as.raft.timeout_now;
+    uint64_t term, last;
+    (void)state;
+    lead();
+    term = replica_term(s.r);
+    assert_stays(3 * SECOND);
+    followers[2].loses_large = followers[3].loses_large = true;
+    run(MINUTE);
+    assert_announced(HANDOVER_STUCK, SICKNESS_LARGE_PACKETS, true);
+    harness_settle(&s);
+    last = raftlog_last_index(s.r->log);
+    *request = (struct raft_timeout_now){
+        .term = term, .last_log_index = last, .last_log_term = term};
+    harness_receive(&s, 2, &m);
+    assert_true(leader_transfer_abstains(s.r));
+
+    request->term = term + 2;
+    harness_append(&s, 2, request->term, last, term, 0, "", term, 0);
+    harness_settle(&s);
+    assert_true(leader_transfer_abstains(s.r));
+    harness_receive(&s, 2, &m);
+    assert_int_equal(raft_state(&s.r->raft), RAFT_CANDIDATE);
+    harness_close(&s);
+}
+
 static void test_handover_stuck_leader_without_fresh_reports_stays(void **state)
 {
     (void)state;
@@ -696,6 +724,7 @@ int main(void)
         cmocka_unit_test(
             test_handover_slow_leader_resigns_if_the_transfer_fails),
         cmocka_unit_test(test_handover_stuck_leader_resigns_and_abstains),
+        cmocka_unit_test(test_handover_back_to_an_abstaining_node_succeeds),
         cmocka_unit_test(
             test_handover_stuck_leader_without_fresh_reports_stays),
         cmocka_unit_test(
