@@ -12,6 +12,7 @@ import contextlib
 import itertools
 import os
 import random
+import select
 import sys
 import time
 from pathlib import Path
@@ -198,7 +199,9 @@ class Test:
                 other.freeze()
             before = node.info()
             client.send(['EXEC'])
-            until(lambda: node.info()['total_writes'] != before['total_writes'], 'EXEC has arrived')
+            # A gateway that has just moved to the frozen leader gets a reply from the next one.
+            until(lambda: node.info()['total_writes'] != before['total_writes'] or
+                  select.select([client.socket], [], [], 0)[0], 'EXEC has arrived')
             is_sent = node.info()[field] != before[field]
             if is_sent:
                 self.leader.kill()
