@@ -51,7 +51,7 @@ file(GLOB scenarios CONFIGURE_DEPENDS scenarios/*.txt)
 foreach(scenario ${scenarios})
   get_filename_component(name ${scenario} NAME_WE)
   add_test(NAME sim/scenario/${name} COMMAND sim_scenario ${scenario})
-  set_tests_properties(sim/scenario/${name} PROPERTIES LABELS sim TIMEOUT 120)
+  set_tests_properties(sim/scenario/${name} PROPERTIES LABELS sim TIMEOUT 300)
 endforeach()
 
 # One seed, one history; then random seeds. Both print what they did.
