@@ -28,6 +28,9 @@ enum {
     WORDS_MAX = 16, /* of a command in a case */
     GROWTH_MAX = 4 * 1024 * 1024,
     CPU_MS_MAX = 2000,
+    /* A case that uses up COMMAND_WORK_MAX on large names needs 1 s, and up to
+       4 s while others share the memory bus. Without that limit, 30 s. */
+    ALL_WORK_CPU_MS_MAX = 8000,
     LOOP_CPU_MS_MAX = 50,
     /* A million arguments, or a large name, need up to 50 ms on an idle
        machine, and more while other tests share its caches. This is a third of
@@ -49,7 +52,8 @@ static size_t sizes[ARGS_MAX];
 static char *range_end, *large; /* the second is the first without its [ */
 static redisReply *dumped;      /* the reply to the last DUMP of a case */
 static bool is_release;
-static char refusal[128]; /* the last error reply to a command of a case */
+static char refusal[128];      /* the last error reply to a command of a case */
+static bool has_used_all_work; /* in the last try */
 
 static void observe(unsigned node, const char *command)
 {
@@ -337,6 +341,7 @@ static void send_case(const struct row *c)
                         strstr(refusal, "longer than") != NULL ||
                         strstr(refusal, "script exceeded") != NULL ||
                         strstr(refusal, "(limit memory") != NULL;
+        has_used_all_work |= strstr(refusal, "visits too many") != NULL;
         /* The smaller collections of other builds need not reach a limit. */
         if (is_refused ? !is_limit || strchr("!?", *text) == NULL
                        : is_release && *text == '!') {
@@ -361,6 +366,7 @@ static struct costs measure(const struct row *c,
     for (unsigned i = 0; i < N_NODES; i++) {
         before[i] = costs_of(i).cpu_ms;
     }
+    has_used_all_work = false;
     send(c);
     for (unsigned i = 0; i < N_NODES; i++) {
         struct costs after;
@@ -381,7 +387,8 @@ static void check(const struct row *c, void (*send)(const struct row *),
         send == send_case ? CASE_LOOP_CPU_MS_MAX : LOOP_CPU_MS_MAX;
     for (unsigned i = 0; i < N_TRIES; i++) {
         struct costs k = measure(c, send);
-        if (is_release ? k.cpu_ms <= CPU_MS_MAX && k.loop_cpu_ms <= loop_ms_max
+        uint64_t ms_max = has_used_all_work ? ALL_WORK_CPU_MS_MAX : CPU_MS_MAX;
+        if (is_release ? k.cpu_ms <= ms_max && k.loop_cpu_ms <= loop_ms_max
                        : k.cpu_ms <= 10 * CPU_MS_MAX) {
             raise_to(&most->cpu_ms, k.cpu_ms);
             raise_to(&most->loop_cpu_ms, k.loop_cpu_ms);
