@@ -74,7 +74,10 @@ class Habits(unittest.TestCase):
     def test_option_with_a_typographic_dash_deletes_nothing(self):
         for line in 'del other \u2014dry-run', 'exec del other \u2013db=1':
             self.assertIn('two hyphens', self.ctl(line, code=2))
+        self.assertIn('quote it', self.ctl('shell', data='DEL other \u2014dry-run\n', code=2))
         self.assertEqual(self.keys(), KEYS)
+        self.assertEqual(self.ctl('exec echo -- \u2014db'), '\u2014db\n')
+        self.assertIn('db', self.ctl('shell', data='ECHO "\u2014db"\n'))
         for value in '\u2014', '\u2014word', '-- \u2014dry-run':
             self.ctl(f'put other {value}')
             self.assertEqual(self.ctl('get other'), value.split()[-1] + '\n')
