@@ -13,6 +13,7 @@
 #include "cli/output/clock.h"
 #include "util/beacon.h"
 #include "util/file.h"
+#include "util/value.h"
 
 enum { START_MS = 5000, POLL_MS = 50 };
 
@@ -145,7 +146,8 @@ static void take_login(struct invocation *in, struct endpoint_login *login)
         (void)snprintf(login->password, sizeof login->password, "%s",
                        fields[BEACON_PASSWORD]);
     }
-    login->tls |= strcmp(fields[BEACON_TLS], "yes") == 0;
+    login->tls |=
+        value_choose(bytes_of(fields[BEACON_TLS]), "yes|no", NULL, NULL) == 0;
     if (!o->tls) { /* that option asks for the CAs of the machine */
         fill(&o->cacert, "CONCORDKV_CACERT", BEACON_CACERT);
     }

@@ -142,6 +142,16 @@ class Image(unittest.TestCase):
         self.ctl('put k v', beside=self.server, CONCORDKV_ENDPOINTS=node.address)
         self.assertEqual(until(lambda: self.call('own', 'GET', 'k')), 'v')
 
+    def test_concordctl_uses_tls_as_its_gateway_does(self):
+        self.make_certificates()
+        tls = self.root / 'opt/tls'
+        cluster = self.enterContext(Cluster(CTL, PROGRAM, 1, '--tls-cert-file', tls / 'node.crt',
+                                            '--tls-key-file', tls / 'node.key'))
+        trust = {'SSL_CERT_FILE': '/opt/tls/ca.crt'}
+        self.start('redis-server --port {port}', CONCORDKV_GATEWAY_TLS='true', **trust,
+                   CONCORDKV_ENDPOINTS=cluster.nodes[0].start().address)
+        self.assertEqual(self.ctl('put k v', beside=self.server, **trust), 'OK')
+
     def test_bitnami_settings_take_effect(self):
         self.put('/bitnami/redis/data/appendonly.aof', encode('SET', 'job', 'waiting'))
         self.put('/opt/bitnami/redis/mounted-etc/overrides.conf', 'maxclients 77\n')
