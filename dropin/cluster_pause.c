@@ -9,6 +9,7 @@
 
 #include "dropin/child.h"
 #include "util/growth_record.h"
+#include "util/value.h"
 
 #define EXEC_DIRECT "concordctl", "exec", "--direct"
 #define TEN_YEARS_MS "315360000000"
@@ -72,7 +73,8 @@ static void advise(const char *text, const struct endpoint *endpoints, size_t n)
         fprintf(stderr, "%s%s", i > 0 ? "," : "",
                 endpoint_format(address, &endpoints[i]));
     }
-    fprintf(stderr, " exec --direct CLIENT UNPAUSE'\n");
+    fprintf(stderr, " exec --direct CLIENT UNPAUSE' with any options "
+                    "for login and TLS\n");
 }
 
 /* Return the first endpoint that does not report a pause, or NULL. */
@@ -90,11 +92,14 @@ static const struct endpoint *find_unpaused(const struct cluster_pause *p)
 
 int cluster_pause_init(struct cluster_pause *p, struct err_info *info)
 {
-    const char *text = getenv(GROWTH_ENDPOINTS);
+    const char *text = getenv(GROWTH_ENDPOINTS), *tls = getenv(GROWTH_TLS);
     struct err_info why;
     int rc = endpoint_list_parse_urls(&p->endpoints, &p->login,
                                       text != NULL ? text : "", &why);
 
+    /* With the CAs of the machine, no variable of concordctl asks for TLS. */
+    p->login.tls |=
+        tls != NULL && value_choose(bytes_of(tls), "yes|no", NULL, NULL) == 0;
     return rc == 0
                ? 0
                : err_set(info, rc, GROWTH_ENDPOINTS ": %.300s", why.message);

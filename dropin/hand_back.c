@@ -13,6 +13,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "cli/verb/option.h"
 #include "dropin/child.h"
 #include "dropin/cluster_pause.h"
 #include "dropin/growth.h"
@@ -89,13 +90,25 @@ static int plan(struct hand_back *h, struct err_info *info)
                    v->node);
 }
 
-/* Whether concordctl would write no RDB file with this option. */
-static bool prevents_rdb(const char *option)
+/* Refuse an option with which concordctl would write no RDB file, or would
+ * export something else than the cluster that is paused. */
+static int check_option(const struct hand_back *h, const char *word,
+                        struct err_info *info)
 {
-    struct bytes name = {(const uint8_t *)option, strcspn(option, "=")};
+    struct bytes name = {(const uint8_t *)word, strcspn(word, "=")};
+    int id = option_find(word);
+    bool names_source = id == OPTION_ENDPOINTS || id == OPTION_FROM_BACKUP ||
+                        bytes_is(name, "-p") || bytes_is(name, "-u");
 
-    return bytes_is(name, "--format") || bytes_is(name, "--help") ||
-           bytes_is(name, "-h") || bytes_is(name, "--version");
+    if (id == OPTION_FORMAT || id == OPTION_HELP || id == OPTION_VERSION ||
+        (names_source && h->is_from_cluster)) {
+        return err_set(info, ERR_INVALID, "--to-redis has no option %.*s; %s",
+                       (int)name.size, word,
+                       names_source
+                           ? "it exports the cluster of CONCORDKV_ENDPOINTS"
+                           : "see 'redis-server --help'");
+    }
+    return 0;
 }
 
 static int discard_output(void *ctx)
@@ -116,13 +129,12 @@ static int plan_export(struct hand_back *h, char **options,
     if (!h->is_from_cluster) {
         h->words[h->n_words++] = "--from-backup";
         h->words[h->n_words++] = h->volume.node;
+    } else if (h->pause.login.tls) {
+        h->words[h->n_words++] = "--tls";
     }
     for (; *options != NULL && h->n_words < WORDS_MAX; options++) {
-        if (prevents_rdb(*options)) {
-            return err_set(info, ERR_INVALID,
-                           "--to-redis has no option %.*s; see 'redis-server "
-                           "--help'",
-                           (int)strcspn(*options, "="), *options);
+        if (check_option(h, *options, info) != 0) {
+            return ERR_INVALID;
         }
         h->words[h->n_words++] = *options;
     }

@@ -472,8 +472,11 @@ class Takeover(unittest.TestCase):
         self.assertNotIn('accepts writes again', errors)
         self.env['CONCORDKV_ENDPOINTS'] = ','.join(node.address for node in others)
         clients = [self.enterContext(Connection(node.port)) for node in others]
-        for option in '--no-such-option', '--format=json', '--help':
+        for option in '--no-such-option', '--format=json', '--help', '--version':
             self.assertNotIn('pausing', self.to_redis(option, code=1))
+        for source in (('-e', lost.address), ('-p', str(lost.port)), ('--from-backup=old',),
+                       ('-u', f'redis://{lost.address}')):
+            self.assertIn('exports the cluster of', self.to_redis(*source, code=1))
         for client in clients:
             client.call('RPUSH', 'jobs', 'a')
 
@@ -539,6 +542,27 @@ class Takeover(unittest.TestCase):
         self.env['CONCORDKV_ENDPOINTS'] = f'redis://:open%2Csesame%25@{cluster.endpoints()}'
         self.assertNotIn('sesame', self.to_redis())
         self.assertEqual(self.jobs_in_redis(push='b'), ['a'])
+
+    def test_cluster_with_tls_goes_back_with_the_record_of_its_move(self):
+        tls = self.root / 'tls'
+        subprocess.run([CERTIFICATES, tls], check=True, stdout=subprocess.DEVNULL)
+        cluster = self.enterContext(Cluster(CTL, PROGRAM, 2, '--tls-cert-file', tls / 'node.crt',
+                                            '--tls-key-file', tls / 'node.key'))
+        cluster.ctl.words += '--cacert', tls / 'ca.crt'
+        cluster.start().ctl('exec RPUSH jobs a')
+        self.jobs()
+        self.node.stop()
+        (self.dir / 'concordkv').rename(self.dir / 'concordkv.moved')
+        record = f'CONCORDKV_ENDPOINTS={cluster.endpoints()}\nCONCORDKV_GATEWAY_TLS=on\n'
+        (self.dir / 'concordkv.cluster').write_text(record)
+        self.env['SSL_CERT_FILE'] = str(tls / 'ca.crt')
+        Ctl(CTL, '--cacert', tls / 'ca.crt')(re.search(r"'concordctl (.*)'", self.to_redis())[1])
+
+        cluster.ctl('exec RPUSH jobs b')
+        del self.env['SSL_CERT_FILE']
+        (self.dir / 'concordkv.cluster').write_text(f'{record}CONCORDKV_CACERT={tls}/ca.crt\n')
+        self.to_redis()
+        self.assertEqual(self.jobs_in_redis(push='c'), ['a', 'b'])
 
     def test_first_start_is_never_empty_next_to_data(self):
         self.in_redis('RPUSH jobs a', options=AOF)
