@@ -72,13 +72,18 @@ class Habits(unittest.TestCase):
             self.assertIn('--endpoints', self.ctl(line, code=2))
 
     def test_option_with_a_typographic_dash_deletes_nothing(self):
-        for line in 'del other \u2014dry-run', 'exec del other \u2013db=1':
-            self.assertIn('two hyphens', self.ctl(line, code=2))
-        self.assertIn('quote it', self.ctl('shell', data='DEL other \u2014dry-run\n', code=2))
+        for option in ('\u2014dry-run', '\u2013db=1', '\u2013n 3', '\u2013e host', '\u2013-db 1',
+                       '-\u2013db 1', '\u2212\u2212dry-run', '\u2014password=sesame'):
+            for errors in (self.ctl(f'del other {option}', code=2),
+                           self.ctl(f'exec del other {option}', code=2),
+                           self.ctl('shell', data=f'DEL other {option}\n', code=2)):
+                self.assertIn('needs hyphens', errors)
+                self.assertNotIn('sesame', errors)
+        self.assertEqual(self.keys('--match \u2014db'), [])
         self.assertEqual(self.keys(), KEYS)
         self.assertEqual(self.ctl('exec echo -- \u2014db'), '\u2014db\n')
         self.assertIn('db', self.ctl('shell', data='ECHO "\u2014db"\n'))
-        for value in '\u2014', '\u2014word', '-- \u2014dry-run':
+        for value in '\u2014', '\u2014word', '\u20135', '-- \u2014dry-run':
             self.ctl(f'put other {value}')
             self.assertEqual(self.ctl('get other'), value.split()[-1] + '\n')
 
