@@ -1,6 +1,8 @@
 /* Pauses the writes of a cluster through concordctl; see cluster_pause.h. */
 #include "dropin/cluster_pause.h"
 
+#include <assert.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -11,10 +13,9 @@
 #include "util/growth_record.h"
 #include "util/value.h"
 
-#define EXEC_DIRECT "concordctl", "exec", "--direct"
 #define TEN_YEARS_MS "315360000000"
 
-enum { REPLY_BYTES_MAX = 4096 };
+enum { REPLY_BYTES_MAX = 16384, COMMAND_WORDS_MAX = 4 };
 
 /* A command for one endpoint. */
 struct call {
@@ -48,19 +49,29 @@ static int prepare(void *ctx)
                : -1;
 }
 
-/* Whether the command succeeds at endpoint i, with `wanted` in its reply. */
-static bool confirms(const struct cluster_pause *p, size_t i,
-                     const char *const *words, const char *wanted)
+/* Send a command to endpoint i. Returns the reply, which is valid until the
+ * next call, or NULL if concordctl has reported a failure. */
+static const char *ask(const struct cluster_pause *p, size_t i,
+                       const char *const *command)
 {
+    static char reply[REPLY_BYTES_MAX];
+    const char *words[3 + CLUSTER_PAUSE_OPTIONS_MAX + COMMAND_WORDS_MAX + 1] = {
+        "concordctl", "exec", "--direct"};
     struct call call = {&p->endpoints.items[i], &p->login,
                         memfd_create("reply", MFD_CLOEXEC)};
-    char reply[REPLY_BYTES_MAX] = "";
+
+    memcpy(words + 3, p->options, p->n_options * sizeof *words);
+    for (size_t j = 0; command[j] != NULL; j++) {
+        assert(j < COMMAND_WORDS_MAX);
+        words[3 + p->n_options + j] = command[j];
+    }
+    memset(reply, 0, sizeof reply);
     bool has_reply = call.output >= 0 &&
                      child_run(words, prepare, &call) == 0 &&
                      pread(call.output, reply, sizeof reply - 1, 0) >= 0;
 
     close(call.output);
-    return has_reply && strstr(reply, wanted) != NULL;
+    return has_reply ? reply : NULL;
 }
 
 /* The advice names the endpoints, because no server runs on this volume. */
@@ -77,17 +88,81 @@ static void advise(const char *text, const struct endpoint *endpoints, size_t n)
                     "for login and TLS\n");
 }
 
-/* Return the first endpoint that does not report a pause, or NULL. */
-static const struct endpoint *find_unpaused(const struct cluster_pause *p)
+/* The text after `name` in a reply to INFO; "" if it is missing. */
+static const char *after(const char *reply, const char *name)
 {
-    static const char *const words[] = {EXEC_DIRECT, "INFO", "clients", NULL};
+    const char *at = strstr(reply, name);
 
-    for (size_t i = 0; i < p->endpoints.n_items; i++) {
-        if (!confirms(p, i, words, "paused_actions:write")) {
-            return &p->endpoints.items[i];
+    return at != NULL ? at + strlen(name) : "";
+}
+
+/* What the endpoints say about themselves. */
+struct survey {
+    uint64_t ids[ENDPOINT_LIST_MAX];
+    const struct endpoint *unpaused; /* NULL: all are paused */
+};
+
+/* A member that is no endpoint can miss the pause, and go on with writes. */
+static int check_members(const struct cluster_pause *p, const struct survey *s,
+                         const char *reply, struct err_info *info)
+{
+    for (const char *at = after(reply, "\nraft_server"); *at != '\0';
+         at = after(at, "\nraft_server")) {
+        uint64_t id = strtoull(after(at, ":id="), NULL, 10);
+        size_t i = 0;
+
+        while (i < p->endpoints.n_items && s->ids[i] != id) {
+            i++;
+        }
+        if (i == p->endpoints.n_items) {
+            return err_set(info, ERR_INVALID,
+                           "node %" PRIu64 " could accept writes during the "
+                           "export: add it to " GROWTH_ENDPOINTS "; if it is "
+                           "lost, run 'concordctl member remove %" PRIu64 "'",
+                           id, id);
         }
     }
-    return NULL;
+    return 0;
+}
+
+static int take_survey(const struct cluster_pause *p, struct survey *s,
+                       struct err_info *info)
+{
+    static const char *const command[] = {"INFO", "clients", "replication",
+                                          NULL};
+    char address[ENDPOINT_TEXT_MAX], cluster_id[32 + 1] = "";
+    const char *reply = "";
+
+    *s = (struct survey){0};
+    for (size_t i = 0; i < p->endpoints.n_items; i++) {
+        const struct endpoint *e = &p->endpoints.items[i];
+
+        (void)endpoint_format(address, e);
+        if ((reply = ask(p, i, command)) == NULL) {
+            return err_set(info, ERR_IO,
+                           "cannot ask %s: correct the cause above; if the "
+                           "node is lost, name only the others "
+                           "in " GROWTH_ENDPOINTS,
+                           address);
+        }
+        const char *actions = after(reply, "\npaused_actions:");
+        const char *id = after(reply, "\ncluster_id:");
+        if (*actions == '\0') {
+            return err_set(info, ERR_IO,
+                           "%s cannot report a pause: upgrade it to 1.2",
+                           address);
+        }
+        if (strncmp(id, cluster_id, strlen(cluster_id)) != 0) {
+            return err_set(info, ERR_INVALID,
+                           "%s belongs to another cluster than the first "
+                           "address in " GROWTH_ENDPOINTS,
+                           address);
+        }
+        (void)snprintf(cluster_id, sizeof cluster_id, "%.32s", id);
+        s->ids[i] = strtoull(after(reply, "\nnode_id:"), NULL, 10);
+        s->unpaused = strncmp(actions, "none", 4) == 0 ? e : s->unpaused;
+    }
+    return check_members(p, s, reply, info);
 }
 
 int cluster_pause_init(struct cluster_pause *p, struct err_info *info)
@@ -105,54 +180,65 @@ int cluster_pause_init(struct cluster_pause *p, struct err_info *info)
                : err_set(info, rc, GROWTH_ENDPOINTS ": %.300s", why.message);
 }
 
-int cluster_pause_begin(const struct cluster_pause *p, struct err_info *info)
+int cluster_pause_begin(struct cluster_pause *p, struct err_info *info)
 {
-    static const char *const hold[] = {EXEC_DIRECT,  "CLIENT", "PAUSE",
-                                       TEN_YEARS_MS, "WRITE",  NULL};
+    static const char *const hold[] = {"CLIENT", "PAUSE", TEN_YEARS_MS, "WRITE",
+                                       NULL};
     /* A write from before the pause can still commit after the export. Without
      * its connection, it is not acknowledged. */
-    static const char *const disconnect[] = {EXEC_DIRECT, "CLIENT", "KILL",
-                                             "TYPE",      "normal", NULL};
-    char address[ENDPOINT_TEXT_MAX];
+    static const char *const disconnect[] = {"CLIENT", "KILL", "TYPE", "normal",
+                                             NULL};
+    struct survey s;
+    int rc = take_survey(p, &s, info);
 
+    if (rc != 0) {
+        return rc;
+    }
+    p->has_begun = true;
+    p->was_paused = s.unpaused == NULL;
     advise("pausing the writes of the cluster; to use it again",
            p->endpoints.items, p->endpoints.n_items);
     /* A node passes the pause on, but replies OK even if a peer misses it. */
     for (size_t i = 0; i < p->endpoints.n_items; i++) {
-        if (!confirms(p, i, hold, "OK") || !confirms(p, i, disconnect, "")) {
+        if (ask(p, i, hold) == NULL || ask(p, i, disconnect) == NULL) {
             return err_set(info, ERR_IO,
                            "cannot pause the writes of a node: correct the "
-                           "cause above; if the node is lost, name only the "
-                           "others in " GROWTH_ENDPOINTS);
+                           "cause above, and repeat the command");
         }
     }
-    const struct endpoint *e = find_unpaused(p);
-    return e == NULL ? 0
-                     : err_set(info, ERR_IO,
-                               "%s reports no pause: upgrade that node if it "
-                               "is older than 1.2, and repeat the command",
-                               endpoint_format(address, e));
+    return cluster_pause_check(p, info);
 }
 
 int cluster_pause_check(const struct cluster_pause *p, struct err_info *info)
 {
-    const struct endpoint *e = find_unpaused(p);
     char address[ENDPOINT_TEXT_MAX];
+    struct survey s;
+    int rc = take_survey(p, &s, info);
 
-    return e == NULL ? 0
-                     : err_set(info, ERR_IO,
-                               "%s may have accepted writes during the export, "
-                               "such as after a restart: repeat the command",
-                               endpoint_format(address, e));
+    return rc != 0 || s.unpaused == NULL
+               ? rc
+               : err_set(info, ERR_IO,
+                         "%s may have accepted writes during the export, such "
+                         "as after a restart: repeat the command",
+                         endpoint_format(address, s.unpaused));
 }
 
-void cluster_pause_end(const struct cluster_pause *p)
+void cluster_pause_undo(const struct cluster_pause *p)
 {
-    static const char *const words[] = {EXEC_DIRECT, "CLIENT", "UNPAUSE", NULL};
+    static const char *const command[] = {"CLIENT", "UNPAUSE", NULL};
     bool is_ended = true;
 
+    if (!p->has_begun) {
+        return;
+    }
+    /* Redis may start on the export of an earlier run. */
+    if (p->was_paused) {
+        fprintf(stderr, "concordkv-dropin: the cluster stays paused, as it was "
+                        "before this command\n");
+        return;
+    }
     for (size_t i = 0; i < p->endpoints.n_items; i++) {
-        if (!confirms(p, i, words, "OK")) {
+        if (ask(p, i, command) == NULL) {
             advise("a node may still be paused; when it answers",
                    &p->endpoints.items[i], 1);
             is_ended = false;

@@ -10,19 +10,28 @@
 #include "cli/verb/endpoint.h"
 #include "util/err.h"
 
+enum { CLUSTER_PAUSE_OPTIONS_MAX = 64 };
+
 struct cluster_pause {
     struct endpoint_list endpoints;
     struct endpoint_login login;
+    /* The caller may add options of concordctl for login and TLS; borrowed. */
+    const char *options[CLUSTER_PAUSE_OPTIONS_MAX];
+    size_t n_options;
+    bool has_begun, was_paused;
 };
 
-/* Read the endpoints. Errors: ERR_INVALID, ERR_TOOBIG. */
+/* Read the endpoints into p, which is zeroed. Errors: ERR_INVALID,
+ * ERR_TOOBIG. */
 int cluster_pause_init(struct cluster_pause *p, struct err_info *info);
 /* Pause the writes of every endpoint, and disconnect its clients.
- * Errors: ERR_IO an endpoint has not confirmed this; others may be paused. */
-int cluster_pause_begin(const struct cluster_pause *p, struct err_info *info);
-/* Errors: ERR_IO an endpoint does not confirm that it is paused. */
+ * Errors: ERR_INVALID the endpoints are not all members of one cluster;
+ * ERR_IO an endpoint has not confirmed the pause. */
+int cluster_pause_begin(struct cluster_pause *p, struct err_info *info);
+/* Check that every member is still paused. Errors: as above. */
 int cluster_pause_check(const struct cluster_pause *p, struct err_info *info);
-/* End the pause. A failure is only reported. */
-void cluster_pause_end(const struct cluster_pause *p);
+/* End the pause, unless the cluster had one before. A failure is only
+ * reported. */
+void cluster_pause_undo(const struct cluster_pause *p);
 
 #endif

@@ -13,7 +13,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "cli/verb/option.h"
+#include "cli/verb/habit.h"
 #include "dropin/child.h"
 #include "dropin/cluster_pause.h"
 #include "dropin/growth.h"
@@ -23,7 +23,7 @@
 #include "util/byte.h"
 #include "util/growth_record.h"
 
-enum { WORDS_MAX = 64, COPY_BYTES = 1 << 30 };
+enum { WORDS_MAX = CLUSTER_PAUSE_OPTIONS_MAX, COPY_BYTES = 1 << 30 };
 
 struct hand_back {
     struct volume volume;
@@ -90,25 +90,48 @@ static int plan(struct hand_back *h, struct err_info *info)
                    v->node);
 }
 
-/* Refuse an option with which concordctl would write no RDB file, or would
- * export something else than the cluster that is paused. */
-static int check_option(const struct hand_back *h, const char *word,
-                        struct err_info *info)
+/* Add the option at words[0] to the export, and one for login or TLS also to
+ * the pause. Refuse it if concordctl would write no RDB file, or would export
+ * something else than the paused cluster. Returns the number of words used. */
+static int take_option(struct hand_back *h, char **words, struct err_info *info)
 {
-    struct bytes name = {(const uint8_t *)word, strcspn(word, "=")};
-    int id = option_find(word);
-    bool names_source = id == OPTION_ENDPOINTS || id == OPTION_FROM_BACKUP ||
-                        bytes_is(name, "-p") || bytes_is(name, "-u");
+    struct options o = {0};
+    struct habits habits = {0};
+    const bool *has = o.seen.has;
+    int n_words = words[1] != NULL ? 2 : 1;
 
-    if (id == OPTION_FORMAT || id == OPTION_HELP || id == OPTION_VERSION ||
+    if (words[0][0] != '-') {
+        return err_set(info, ERR_INVALID,
+                       "--to-redis takes one folder, and then only options");
+    }
+    int n = option_find(words[0]) < 0
+                ? habit_take(&habits, &o, words, n_words, 0, info)
+                : 0;
+    n = n != 0 ? n : option_take(&o, words, n_words, 0, info);
+    if (n < 0) {
+        return n;
+    }
+    bool names_source = has[OPTION_ENDPOINTS] || has[OPTION_FROM_BACKUP] ||
+                        habits.port != NULL || habits.url != NULL;
+    if (has[OPTION_FORMAT] || has[OPTION_HELP] || has[OPTION_VERSION] ||
         (names_source && h->is_from_cluster)) {
         return err_set(info, ERR_INVALID, "--to-redis has no option %.*s; %s",
-                       (int)name.size, word,
+                       (int)strcspn(words[0], "="), words[0],
                        names_source
                            ? "it exports the cluster of CONCORDKV_ENDPOINTS"
                            : "see 'redis-server --help'");
     }
-    return 0;
+    if (h->n_words + (size_t)n > WORDS_MAX) {
+        return err_set(info, ERR_INVALID, "--to-redis has too many arguments");
+    }
+    for (int i = 0; i < n; i++) {
+        h->words[h->n_words++] = words[i];
+        if (habits.password != NULL ||
+            option_set_overlaps(&o.seen, &option_credentials)) {
+            h->pause.options[h->pause.n_options++] = words[i];
+        }
+    }
+    return n;
 }
 
 static int discard_output(void *ctx)
@@ -132,14 +155,10 @@ static int plan_export(struct hand_back *h, char **options,
     } else if (h->pause.login.tls) {
         h->words[h->n_words++] = "--tls";
     }
-    for (; *options != NULL && h->n_words < WORDS_MAX; options++) {
-        if (check_option(h, *options, info) != 0) {
-            return ERR_INVALID;
+    for (int n; *options != NULL; options += n) {
+        if ((n = take_option(h, options, info)) < 0) {
+            return n;
         }
-        h->words[h->n_words++] = *options;
-    }
-    if (*options != NULL) {
-        return err_set(info, ERR_INVALID, "--to-redis has too many arguments");
     }
     /* With --help, concordctl only parses the options. */
     h->words[h->n_words] = "--help";
@@ -243,10 +262,10 @@ static void note_signal(int number)
 }
 
 /* SIGINT and SIGTERM fail the current step, so that the pause is ended. */
-static int write_files(const struct hand_back *h, struct err_info *info)
+static int write_files(struct hand_back *h, struct err_info *info)
 {
     const struct sigaction action = {.sa_handler = note_signal};
-    const struct cluster_pause *pause = h->is_from_cluster ? &h->pause : NULL;
+    struct cluster_pause *pause = h->is_from_cluster ? &h->pause : NULL;
 
     (void)sigaction(SIGINT, &action, NULL);
     (void)sigaction(SIGTERM, &action, NULL);
@@ -258,9 +277,8 @@ static int write_files(const struct hand_back *h, struct err_info *info)
     rc = rc != 0 ? rc : install(h, info);
     (void)file_unlink(h->rdb);
     (void)file_unlink(h->aof);
-    /* After an earlier success, Redis can still start on that export. */
-    if (rc != 0 && pause != NULL && !volume_has(h->volume.returned)) {
-        cluster_pause_end(pause);
+    if (rc != 0 && pause != NULL) {
+        cluster_pause_undo(pause);
     }
     if (rc != 0 && stop_signal != 0) {
         _exit(128 + stop_signal);

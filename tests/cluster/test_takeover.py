@@ -444,7 +444,7 @@ class Takeover(unittest.TestCase):
         self.node.call('RPUSH', 'jobs', 'b')
         self.assertIn('stop it first', self.to_redis(code=1))
         self.node.stop()
-        self.assertIn('cannot export', self.to_redis('--no-such-option', code=1))
+        self.assertIn('cannot export', self.to_redis('--raw', code=1))
         self.to_redis()
         # The cluster is used again, so that the export is outdated.
         cluster.ctl('exec CLIENT UNPAUSE')
@@ -465,14 +465,14 @@ class Takeover(unittest.TestCase):
         self.jobs()
         self.node.stop()
         lost.stop()
-        errors = self.to_redis(code=1)
-        self.assertIn('name only the others', errors)
-        self.assertIn(f"still be paused; when it answers, run 'concordctl -e {lost.address} ",
-                      errors)
-        self.assertNotIn('accepts writes again', errors)
+        self.assertRegex(self.to_redis(code=1), f'cannot ask {lost.address}.* only the others')
         self.env['CONCORDKV_ENDPOINTS'] = ','.join(node.address for node in others)
+        # The node may only be stalled, and would then miss the pause.
+        errors = self.to_redis(code=1)
+        self.assertNotIn('pausing', errors)
+        Ctl(CTL, at=others)(re.search(r"'concordctl (member remove 3)'", errors)[1])
         clients = [self.enterContext(Connection(node.port)) for node in others]
-        for option in '--no-such-option', '--format=json', '--help', '--version':
+        for option in '--no-such-option', '--format=json', '--help', '--version', '-a', 'word':
             self.assertNotIn('pausing', self.to_redis(option, code=1))
         for source in (('-e', lost.address), ('-p', str(lost.port)), ('--from-backup=old',),
                        ('-u', f'redis://{lost.address}')):
@@ -510,12 +510,15 @@ class Takeover(unittest.TestCase):
         self.jobs()
         self.node.stop()
 
+        def pauses():
+            return {node.info()['paused_actions'] for node in cluster.nodes}
+
         def check_failure(process, code, text):
             errors = process.communicate('\n', timeout=2 * WAIT_S)[1]
             self.assertEqual(process.returncode, code, errors)
             self.assertIn(text, errors)
             self.assertFalse((self.dir / 'dump.rdb').exists())
-            self.assertEqual({node.info()['paused_actions'] for node in cluster.nodes}, {'none'})
+            self.assertEqual(pauses(), {'none'})
 
         process = self.begin_held_export()
         restarted.kill()
@@ -526,8 +529,30 @@ class Takeover(unittest.TestCase):
             process = self.begin_held_export()
             process.send_signal(number)
             check_failure(process, 128 + number, 'the cluster accepts writes again')
+        process = self.begin_held_export()
+        restarted.kill()
+        errors = process.communicate('\n', timeout=2 * WAIT_S)[1]
+        self.assertIn(f"paused; when it answers, run 'concordctl -e {restarted.address} ", errors)
+        self.assertNotIn('accepts writes again', errors)
+        cluster.start()
+
         self.to_redis()
+        self.assertIn('stays paused', self.to_redis('--db', '3', code=1))
+        self.assertEqual(pauses(), {'write'})
+        cluster.ctl('exec CLIENT UNPAUSE')
+        until(lambda: pauses() == {'none'})
+        self.assertIn('accepts writes again', self.to_redis('--db', '3', code=1))
+        self.assertEqual(pauses(), {'none'})
         self.assertEqual(self.jobs_in_redis(push='b'), ['a'])
+
+    def test_endpoints_of_two_clusters_are_not_paused(self):
+        nodes = [self.enterContext(Cluster(CTL, PROGRAM, 1)).start().nodes[0] for _ in range(2)]
+        self.env['CONCORDKV_ENDPOINTS'] = nodes[0].address
+        self.jobs()
+        self.node.stop()
+        self.env['CONCORDKV_ENDPOINTS'] += f',{nodes[1].address}'
+        self.assertIn('another cluster', self.to_redis(code=1))
+        self.assertEqual({node.info()['paused_actions'] for node in nodes}, {'none'})
 
     def test_login_of_the_first_endpoint_pauses_all(self):
         password = self.root / 'password'
@@ -541,6 +566,10 @@ class Takeover(unittest.TestCase):
         self.node.kill()
         self.env['CONCORDKV_ENDPOINTS'] = f'redis://:open%2Csesame%25@{cluster.endpoints()}'
         self.assertNotIn('sesame', self.to_redis())
+        self.env['CONCORDKV_ENDPOINTS'] = cluster.endpoints()
+        self.assertNotIn('paus', self.to_redis(code=1))
+        self.to_redis('--quiet', '--password-file', password)
+        self.to_redis('-a', 'open,sesame%', '--field-expiry=drop')
         self.assertEqual(self.jobs_in_redis(push='b'), ['a'])
 
     def test_cluster_with_tls_goes_back_with_the_record_of_its_move(self):
@@ -562,6 +591,8 @@ class Takeover(unittest.TestCase):
         del self.env['SSL_CERT_FILE']
         (self.dir / 'concordkv.cluster').write_text(f'{record}CONCORDKV_CACERT={tls}/ca.crt\n')
         self.to_redis()
+        self.env['CONCORDKV_ENDPOINTS'] = cluster.endpoints()
+        self.to_redis('--cacert', tls / 'ca.crt')
         self.assertEqual(self.jobs_in_redis(push='c'), ['a', 'b'])
 
     def test_first_start_is_never_empty_next_to_data(self):
