@@ -29,7 +29,7 @@ enum {
     GROWTH_MAX = 4 * 1024 * 1024,
     CPU_MS_MAX = 2000,
     /* A case that uses up COMMAND_WORK_MAX on large names needs 1 s, and up to
-       4 s while others share the memory bus. Without that limit, 30 s. */
+       5 s while others share the memory bus. Without that limit, 30 s. */
     ALL_WORK_CPU_MS_MAX = 8000,
     LOOP_CPU_MS_MAX = 50,
     /* A million arguments, or a large name, need up to 50 ms on an idle
