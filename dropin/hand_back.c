@@ -106,8 +106,7 @@ static int take_option(struct hand_back *h, char **words, struct err_info *info)
     }
     int n = option_find(words[0]) < 0
                 ? habit_take(&habits, &o, words, n_words, 0, info)
-                : 0;
-    n = n != 0 ? n : option_take(&o, words, n_words, 0, info);
+                : option_take(&o, words, n_words, 0, info);
     if (n < 0) {
         return n;
     }

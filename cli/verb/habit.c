@@ -153,7 +153,7 @@ int habit_take(struct habits *h, struct options *o, char **args, int n_args,
     if (habit == NULL) {
         /* The rest of the word may be a password. */
         return args[at][1] != 'a' && args[at][1] != 'u'
-                   ? 0
+                   ? option_take(o, args, n_args, at, info)
                    : err_set(info, ERR_INVALID,
                              "unknown option; put a space after '%.2s', or "
                              "two dashes before a name",

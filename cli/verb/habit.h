@@ -22,7 +22,7 @@ bool habit_is_option(const char *word);
 /* Whether the word is an option of concordctl, of redis-cli or of the table. */
 bool habit_is_any_option(const char *word);
 
-/* Like option_take, but returns 0 if args[at] is no option of another tool.
+/* Like option_take, but the options of other tools come first.
  * No message has a password. */
 int habit_take(struct habits *h, struct options *o, char **args, int n_args,
                int at, struct err_info *info);

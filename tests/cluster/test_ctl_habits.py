@@ -79,6 +79,7 @@ class Habits(unittest.TestCase):
                            self.ctl('shell', data=f'DEL other {option}\n', code=2)):
                 self.assertIn('needs hyphens', errors)
                 self.assertNotIn('sesame', errors)
+        self.assertIn('quote it', self.ctl('shell', data='ECHO \u2014db\n', code=2))
         self.assertEqual(self.keys('--match \u2014db'), [])
         self.assertEqual(self.keys(), KEYS)
         self.assertEqual(self.ctl('exec echo -- \u2014db'), '\u2014db\n')
