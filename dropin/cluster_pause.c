@@ -9,6 +9,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "cli/cluster/members.h"
 #include "dropin/child.h"
 #include "util/growth_record.h"
 #include "util/value.h"
@@ -88,33 +89,68 @@ static void advise(const char *text, const struct endpoint *endpoints, size_t n)
                     "for login and TLS\n");
 }
 
-/* The text after `name` in a reply to INFO; "" if it is missing. */
-static const char *after(const char *reply, const char *name)
-{
-    const char *at = strstr(reply, name);
-
-    return at != NULL ? at + strlen(name) : "";
-}
-
 /* What the endpoints say about themselves. */
 struct survey {
+    char cluster_id[INFO_TEXT_MAX];
     uint64_t ids[ENDPOINT_LIST_MAX];
+    /* A node that lags does not know the newest members. */
+    struct members members[ENDPOINT_LIST_MAX];
     const struct endpoint *unpaused; /* NULL: all are paused */
 };
 
-/* A member that is no endpoint can miss the pause, and go on with writes. */
-static int check_members(const struct cluster_pause *p, const struct survey *s,
-                         const char *reply, struct err_info *info)
+static int ask_endpoint(const struct cluster_pause *p, size_t i,
+                        struct survey *s, struct err_info *info)
 {
-    for (const char *at = after(reply, "\nraft_server"); *at != '\0';
-         at = after(at, "\nraft_server")) {
-        uint64_t id = strtoull(after(at, ":id="), NULL, 10);
+    static const char *const command[] = {"INFO", "clients", "replication",
+                                          NULL};
+    char address[ENDPOINT_TEXT_MAX], actions[INFO_WORD_MAX];
+    const char *reply = ask(p, i, command);
+    struct node_info node;
+
+    (void)endpoint_format(address, &p->endpoints.items[i]);
+    if (reply == NULL) {
+        return err_set(info, ERR_IO,
+                       "cannot ask %s: correct the cause above; if the node is "
+                       "lost, remove it with 'concordctl member remove', and "
+                       "name only the others in " GROWTH_ENDPOINTS,
+                       address);
+    }
+    info_parse(&node, reply);
+    members_parse(&s->members[i], reply, true);
+    if (members_find(&s->members[i], node.node_id) == NULL) {
+        return err_set(info, ERR_INVALID,
+                       "%s is no member of a cluster: name only the members "
+                       "in " GROWTH_ENDPOINTS,
+                       address);
+    }
+    if (*info_text(reply, "paused_actions", actions, sizeof actions) == '\0') {
+        return err_set(info, ERR_IO,
+                       "%s cannot report a pause: upgrade it to 1.2", address);
+    }
+    if (i > 0 && strcmp(node.cluster_id, s->cluster_id) != 0) {
+        return err_set(info, ERR_INVALID,
+                       "%s belongs to another cluster than the first address "
+                       "in " GROWTH_ENDPOINTS,
+                       address);
+    }
+    (void)strcpy(s->cluster_id, node.cluster_id);
+    s->ids[i] = node.node_id;
+    s->unpaused = node.are_writes_paused ? s->unpaused : &p->endpoints.items[i];
+    return 0;
+}
+
+/* A member that is no endpoint can miss the pause, and go on with writes. */
+static int check_members(const struct members *members, const uint64_t *ids,
+                         size_t n_ids, struct err_info *info)
+{
+    for (size_t m = 0; m < members->n_items; m++) {
+        uint64_t id = members->items[m].id;
         size_t i = 0;
 
-        while (i < p->endpoints.n_items && s->ids[i] != id) {
+        while (i < n_ids && ids[i] != id) {
             i++;
         }
-        if (i == p->endpoints.n_items) {
+        if (i == n_ids && !member_is_waiting(&members->items[m])) {
             return err_set(info, ERR_INVALID,
                            "node %" PRIu64 " could accept writes during the "
                            "export: add it to " GROWTH_ENDPOINTS "; if it is "
@@ -128,41 +164,17 @@ static int check_members(const struct cluster_pause *p, const struct survey *s,
 static int take_survey(const struct cluster_pause *p, struct survey *s,
                        struct err_info *info)
 {
-    static const char *const command[] = {"INFO", "clients", "replication",
-                                          NULL};
-    char address[ENDPOINT_TEXT_MAX], cluster_id[32 + 1] = "";
-    const char *reply = "";
+    size_t n = p->endpoints.n_items;
+    int rc = 0;
 
-    *s = (struct survey){0};
-    for (size_t i = 0; i < p->endpoints.n_items; i++) {
-        const struct endpoint *e = &p->endpoints.items[i];
-
-        (void)endpoint_format(address, e);
-        if ((reply = ask(p, i, command)) == NULL) {
-            return err_set(info, ERR_IO,
-                           "cannot ask %s: correct the cause above; if the "
-                           "node is lost, name only the others "
-                           "in " GROWTH_ENDPOINTS,
-                           address);
-        }
-        const char *actions = after(reply, "\npaused_actions:");
-        const char *id = after(reply, "\ncluster_id:");
-        if (*actions == '\0') {
-            return err_set(info, ERR_IO,
-                           "%s cannot report a pause: upgrade it to 1.2",
-                           address);
-        }
-        if (strncmp(id, cluster_id, strlen(cluster_id)) != 0) {
-            return err_set(info, ERR_INVALID,
-                           "%s belongs to another cluster than the first "
-                           "address in " GROWTH_ENDPOINTS,
-                           address);
-        }
-        (void)snprintf(cluster_id, sizeof cluster_id, "%.32s", id);
-        s->ids[i] = strtoull(after(reply, "\nnode_id:"), NULL, 10);
-        s->unpaused = strncmp(actions, "none", 4) == 0 ? e : s->unpaused;
+    memset(s, 0, sizeof *s);
+    for (size_t i = 0; rc == 0 && i < n; i++) {
+        rc = ask_endpoint(p, i, s, info);
     }
-    return check_members(p, s, reply, info);
+    for (size_t i = 0; rc == 0 && i < n; i++) {
+        rc = check_members(&s->members[i], s->ids, n, info);
+    }
+    return rc;
 }
 
 int cluster_pause_init(struct cluster_pause *p, struct err_info *info)
@@ -188,7 +200,7 @@ int cluster_pause_begin(struct cluster_pause *p, struct err_info *info)
      * its connection, it is not acknowledged. */
     static const char *const disconnect[] = {"CLIENT", "KILL", "TYPE", "normal",
                                              NULL};
-    struct survey s;
+    static struct survey s;
     int rc = take_survey(p, &s, info);
 
     if (rc != 0) {
@@ -212,7 +224,7 @@ int cluster_pause_begin(struct cluster_pause *p, struct err_info *info)
 int cluster_pause_check(const struct cluster_pause *p, struct err_info *info)
 {
     char address[ENDPOINT_TEXT_MAX];
-    struct survey s;
+    static struct survey s;
     int rc = take_survey(p, &s, info);
 
     return rc != 0 || s.unpaused == NULL

@@ -2,8 +2,8 @@
  * an export has all of them. The pause of a node ends when it restarts, so
  * call cluster_pause_check after the export.
  *
- * The functions run concordctl with the login of the environment, once for each
- * endpoint. They block, fork, and report on stderr. */
+ * The functions run concordctl once for each endpoint. They block, fork, and
+ * report on stderr. */
 #ifndef DROPIN_CLUSTER_PAUSE_H
 #define DROPIN_CLUSTER_PAUSE_H
 

@@ -465,7 +465,7 @@ class Takeover(unittest.TestCase):
         self.jobs()
         self.node.stop()
         lost.stop()
-        self.assertRegex(self.to_redis(code=1), f'cannot ask {lost.address}.* only the others')
+        self.assertRegex(self.to_redis(code=1), f'cannot ask {lost.address}.*member remove')
         self.env['CONCORDKV_ENDPOINTS'] = ','.join(node.address for node in others)
         # The node may only be stalled, and would then miss the pause.
         errors = self.to_redis(code=1)
@@ -553,6 +553,28 @@ class Takeover(unittest.TestCase):
         self.env['CONCORDKV_ENDPOINTS'] += f',{nodes[1].address}'
         self.assertIn('another cluster', self.to_redis(code=1))
         self.assertEqual({node.info()['paused_actions'] for node in nodes}, {'none'})
+
+    def test_endpoint_without_the_newest_members_hides_none(self):
+        cluster = self.enterContext(Cluster(CTL, PROGRAM, 3)).start()
+        first, second, behind = cluster.nodes
+        self.env['CONCORDKV_ENDPOINTS'] = cluster.endpoints()
+        self.jobs()
+        self.node.stop()
+        behind.stop()
+        new = cluster.add(Node(PROGRAM, cluster.dir, 4, '--join', first.peer)).start()
+        until(new.info)
+        self.env['CONCORDKV_ENDPOINTS'] = new.address
+        self.assertIn(f'{new.address} is no member', self.to_redis(code=1))
+
+        Ctl(CTL, '--timeout', WAIT_S, at=[first, second])('member add', new.peer)
+        # With another secret, the node gets no entries.
+        (self.root / 'secret').write_text('x' * 32)
+        behind.start('--cluster-secret-file', self.root / 'secret')
+        until(lambda: behind.info()['raft_servers'] == '3')
+        self.env['CONCORDKV_ENDPOINTS'] = f'{first.address},{second.address},{behind.address}'
+        self.assertIn('node 4 could accept writes', self.to_redis(code=1))
+        self.assertEqual(behind.info()['raft_servers'], '3')
+        self.assertEqual({node.info()['paused_actions'] for node in cluster.nodes}, {'none'})
 
     def test_login_of_the_first_endpoint_pauses_all(self):
         password = self.root / 'password'
