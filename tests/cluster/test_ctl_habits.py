@@ -73,7 +73,8 @@ class Habits(unittest.TestCase):
 
     def test_option_with_a_typographic_dash_deletes_nothing(self):
         for option in ('\u2014dry-run', '\u2013db=1', '\u2013n 3', '\u2013e host', '\u2013-db 1',
-                       '-\u2013db 1', '\u2212\u2212dry-run', '\u2014password=sesame'):
+                       '-\u2013db 1', '\u2212\u2212dry-run', '\u2014password=sesame',
+                       '\u2013dry\u2013run', '--dry\u2011run', '\uff0dn 3'):
             for errors in (self.ctl(f'del other {option}', code=2),
                            self.ctl(f'exec del other {option}', code=2),
                            self.ctl('shell', data=f'DEL other {option}\n', code=2)):
