@@ -16,6 +16,7 @@
 #include <string.h>
 
 #include "node/admin/question.h"
+#include "node/client/commands/pause.h"
 #include "node/resp/number.h"
 #include "node/resp/resp.h"
 #include "node/session/reply.h"
@@ -60,6 +61,13 @@ static int execute(struct core *s, uint64_t from, const struct wire_question *q,
     }
     if (change.operation == MEMBER_ADD && s->options.founds_alone) {
         return refuse_alone(s, address, info);
+    }
+    /* A new member has no pause, so it would accept writes. */
+    if (change.operation == MEMBER_ADD &&
+        strcmp(pause_actions(s), "none") != 0) {
+        return err_set(info, ERR_BUSY,
+                       "no node can join during a CLIENT PAUSE; wait for its "
+                       "end, or run 'concordctl exec CLIENT UNPAUSE'");
     }
     return replica_change_member(s->replica, &change, info);
 }

@@ -11,7 +11,8 @@ import time
 import unittest
 from pathlib import Path
 
-from testbed import WAIT_S, Cluster, Connection, Ctl, Gateway, member_list, take_programs, until
+from testbed import (WAIT_S, Cluster, Connection, Ctl, Gateway, Node, member_list, take_programs,
+                     until)
 from wrong_clock import ClockNode
 
 CTL, PROGRAM = take_programs()
@@ -204,6 +205,20 @@ class Doctor(unittest.TestCase):
         c.ctl(re.search(r"warning: writes are paused .* 'concordctl (.*)'",
                         c.ctl.run('wait-healthy').stderr)[1])
         self.assertNotIn('paused', c.ctl.run('wait-healthy').stderr)
+
+    def test_no_node_joins_until_the_advice_ends_a_pause(self):
+        c = self.enterContext(Cluster(CTL, PROGRAM, 3)).start()
+        leader = c.leader()
+        lost = next(node for node in c.nodes if node is not leader)
+        lost.kill()
+        new = c.add(Node(PROGRAM, c.dir, 4, '--join', leader.peer)).start()
+        until(new.info)
+        leader.call('CLIENT', 'PAUSE', 3600000, 'WRITE')
+        for verb in 'member add', f'member replace {lost.number}':
+            advice = re.search(r"PAUSE.* 'concordctl (.*)'", c.ctl(verb, new.peer, code=3))[1]
+            self.assertEqual(leader.info()['raft_servers'], '3')
+        c.ctl(advice)
+        c.ctl('member replace', lost.number, new.peer)
 
     def test_pilot_is_not_ready(self):
         c = self.enterContext(Cluster(CTL, PROGRAM, 2, *SMALL_LOG, '--listen-http', '',
