@@ -92,10 +92,11 @@ static void advise(const char *text, const struct endpoint *endpoints, size_t n)
 /* What the endpoints say about themselves. */
 struct survey {
     char cluster_id[INFO_TEXT_MAX];
-    uint64_t ids[ENDPOINT_LIST_MAX];
+    const struct member *selves[ENDPOINT_LIST_MAX]; /* in `members` */
     /* A node that lags does not know the newest members. */
     struct members members[ENDPOINT_LIST_MAX];
     const struct endpoint *unpaused; /* NULL: all are paused */
+    bool is_any_paused;
 };
 
 static int ask_endpoint(const struct cluster_pause *p, size_t i,
@@ -117,7 +118,8 @@ static int ask_endpoint(const struct cluster_pause *p, size_t i,
     }
     info_parse(&node, reply);
     members_parse(&s->members[i], reply, true);
-    if (members_find(&s->members[i], node.node_id) == NULL) {
+    s->selves[i] = members_find(&s->members[i], node.node_id);
+    if (s->selves[i] == NULL || node.role == INFO_ROLE_REMOVED) {
         return err_set(info, ERR_INVALID,
                        "%s is no member of a cluster: name only the members "
                        "in " GROWTH_ENDPOINTS,
@@ -134,23 +136,30 @@ static int ask_endpoint(const struct cluster_pause *p, size_t i,
                        address);
     }
     (void)strcpy(s->cluster_id, node.cluster_id);
-    s->ids[i] = node.node_id;
+    s->is_any_paused |= node.are_writes_paused;
     s->unpaused = node.are_writes_paused ? s->unpaused : &p->endpoints.items[i];
     return 0;
 }
 
+/* A new member can have the id of a removed one. */
+static bool is_same(const struct member *a, const struct member *b)
+{
+    return a->id == b->id && strcmp(a->disk, b->disk) == 0;
+}
+
 /* A member that is no endpoint can miss the pause, and go on with writes. */
-static int check_members(const struct members *members, const uint64_t *ids,
-                         size_t n_ids, struct err_info *info)
+static int check_members(const struct members *members, const struct survey *s,
+                         size_t n_endpoints, struct err_info *info)
 {
     for (size_t m = 0; m < members->n_items; m++) {
-        uint64_t id = members->items[m].id;
+        const struct member *member = &members->items[m];
+        uint64_t id = member->id;
         size_t i = 0;
 
-        while (i < n_ids && ids[i] != id) {
+        while (i < n_endpoints && !is_same(s->selves[i], member)) {
             i++;
         }
-        if (i == n_ids && !member_is_waiting(&members->items[m])) {
+        if (i == n_endpoints && !member_is_waiting(member)) {
             return err_set(info, ERR_INVALID,
                            "node %" PRIu64 " could accept writes during the "
                            "export: add it to " GROWTH_ENDPOINTS "; if it is "
@@ -172,7 +181,7 @@ static int take_survey(const struct cluster_pause *p, struct survey *s,
         rc = ask_endpoint(p, i, s, info);
     }
     for (size_t i = 0; rc == 0 && i < n; i++) {
-        rc = check_members(&s->members[i], s->ids, n, info);
+        rc = check_members(&s->members[i], s, n, info);
     }
     return rc;
 }
@@ -207,7 +216,7 @@ int cluster_pause_begin(struct cluster_pause *p, struct err_info *info)
         return rc;
     }
     p->has_begun = true;
-    p->was_paused = s.unpaused == NULL;
+    p->was_paused = s.is_any_paused;
     advise("pausing the writes of the cluster; to use it again",
            p->endpoints.items, p->endpoints.n_items);
     /* A node passes the pause on, but replies OK even if a peer misses it. */
@@ -245,8 +254,9 @@ void cluster_pause_undo(const struct cluster_pause *p)
     }
     /* Redis may start on the export of an earlier run. */
     if (p->was_paused) {
-        fprintf(stderr, "concordkv-dropin: the cluster stays paused, as it was "
-                        "before this command\n");
+        advise("the cluster stays paused, because it had a pause before; to "
+               "end it",
+               p->endpoints.items, p->endpoints.n_items);
         return;
     }
     for (size_t i = 0; i < p->endpoints.n_items; i++) {

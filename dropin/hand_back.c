@@ -112,8 +112,8 @@ static int take_option(struct hand_back *h, char **words, struct err_info *info)
     }
     bool names_source = has[OPTION_ENDPOINTS] || has[OPTION_FROM_BACKUP] ||
                         habits.port != NULL || habits.url != NULL;
-    if (has[OPTION_FORMAT] || has[OPTION_HELP] || has[OPTION_VERSION] ||
-        (names_source && h->is_from_cluster)) {
+    if (has[OPTION_FORMAT] || has[OPTION_DB] || has[OPTION_HELP] ||
+        has[OPTION_VERSION] || (names_source && h->is_from_cluster)) {
         return err_set(info, ERR_INVALID, "--to-redis has no option %.*s; %s",
                        (int)strcspn(words[0], "="), words[0],
                        names_source

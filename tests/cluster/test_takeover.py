@@ -472,7 +472,8 @@ class Takeover(unittest.TestCase):
         self.assertNotIn('pausing', errors)
         Ctl(CTL, at=others)(re.search(r"'concordctl (member remove 3)'", errors)[1])
         clients = [self.enterContext(Connection(node.port)) for node in others]
-        for option in '--no-such-option', '--format=json', '--help', '--version', '-a', 'word':
+        for option in ('--no-such-option', '--format=json', '--db=3', '--help', '--version', '-a',
+                       'word'):
             self.assertNotIn('pausing', self.to_redis(option, code=1))
         for source in (('-e', lost.address), ('-p', str(lost.port)), ('--from-backup=old',),
                        ('-u', f'redis://{lost.address}')):
@@ -537,12 +538,17 @@ class Takeover(unittest.TestCase):
         cluster.start()
 
         self.to_redis()
-        self.assertIn('stays paused', self.to_redis('--db', '3', code=1))
+        restarted.kill()
+        cluster.start()
+        obstacle = self.dir / 'concordkv.new-rdb'
+        obstacle.mkdir()
+        advice = re.search(r"stays paused.*'concordctl (.*)'", self.to_redis(code=1))[1]
         self.assertEqual(pauses(), {'write'})
-        cluster.ctl('exec CLIENT UNPAUSE')
+        Ctl(CTL)(advice)
         until(lambda: pauses() == {'none'})
-        self.assertIn('accepts writes again', self.to_redis('--db', '3', code=1))
+        self.assertIn('accepts writes again', self.to_redis(code=1))
         self.assertEqual(pauses(), {'none'})
+        obstacle.rmdir()
         self.assertEqual(self.jobs_in_redis(push='b'), ['a'])
 
     def test_endpoints_of_two_clusters_are_not_paused(self):
@@ -553,6 +559,12 @@ class Takeover(unittest.TestCase):
         self.env['CONCORDKV_ENDPOINTS'] += f',{nodes[1].address}'
         self.assertIn('another cluster', self.to_redis(code=1))
         self.assertEqual({node.info()['paused_actions'] for node in nodes}, {'none'})
+
+    def start_cut_off(self, node):
+        """With another secret, a node learns nothing from its two peers."""
+        (self.root / 'secret').write_text('x' * 32)
+        node.start('--cluster-secret-file', self.root / 'secret')
+        until(lambda: node.info()['raft_servers'] == '3')
 
     def test_endpoint_without_the_newest_members_hides_none(self):
         cluster = self.enterContext(Cluster(CTL, PROGRAM, 3)).start()
@@ -567,14 +579,30 @@ class Takeover(unittest.TestCase):
         self.assertIn(f'{new.address} is no member', self.to_redis(code=1))
 
         Ctl(CTL, '--timeout', WAIT_S, at=[first, second])('member add', new.peer)
-        # With another secret, the node gets no entries.
-        (self.root / 'secret').write_text('x' * 32)
-        behind.start('--cluster-secret-file', self.root / 'secret')
-        until(lambda: behind.info()['raft_servers'] == '3')
+        self.start_cut_off(behind)
         self.env['CONCORDKV_ENDPOINTS'] = f'{first.address},{second.address},{behind.address}'
         self.assertIn('node 4 could accept writes', self.to_redis(code=1))
         self.assertEqual(behind.info()['raft_servers'], '3')
         self.assertEqual({node.info()['paused_actions'] for node in cluster.nodes}, {'none'})
+
+    def test_removed_node_does_not_stand_for_its_successor(self):
+        cluster = self.enterContext(Cluster(CTL, PROGRAM, 3)).start()
+        *others, removed = cluster.nodes
+        ctl = Ctl(CTL, '--timeout', WAIT_S, at=others)
+        self.env['CONCORDKV_ENDPOINTS'] = cluster.endpoints()
+        self.jobs()
+        self.node.stop()
+        removed.stop()
+        ctl('member remove 3')
+        new = cluster.add(Node(PROGRAM, cluster.dir, 3, '--join', others[0].peer, label='new'))
+        until(new.start().info)
+        ctl('member add', new.peer)
+        self.start_cut_off(removed)
+        self.assertIn('node 3 could accept writes', self.to_redis(code=1))
+        removed.stop()
+        removed.start('--allow-unprotected', 'yes')
+        until(lambda: removed.info()['raft_role'] == 'removed')
+        self.assertIn(f'{removed.address} is no member', self.to_redis(code=1))
 
     def test_login_of_the_first_endpoint_pauses_all(self):
         password = self.root / 'password'
