@@ -30,8 +30,7 @@ int cluster_pause_init(struct cluster_pause *p, struct err_info *info);
 int cluster_pause_begin(struct cluster_pause *p, struct err_info *info);
 /* Check that every member is still paused. Errors: as above. */
 int cluster_pause_check(const struct cluster_pause *p, struct err_info *info);
-/* End the pause, unless a node had one before. A failure is only
- * reported. */
+/* End the pause, unless a node had one before. A failure is only reported. */
 void cluster_pause_undo(const struct cluster_pause *p);
 
 #endif
