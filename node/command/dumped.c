@@ -38,6 +38,7 @@ static bool goes_on(struct writing *w, uint64_t work)
 static void put(struct writing *w, const void *data, size_t size)
 {
     if (!w->refused) {
+        store_expect(w->env != NULL ? w->env->store : NULL, size);
         buffer_append(w->out, data, size);
     }
 }

@@ -3,7 +3,6 @@
 
 #include "node/command/score.h"
 #include "node/resp/number.h"
-#include "node/store/large.h"
 
 /* The bytes that command_may_add counts for each element, in addition to its
  * name and value. */
@@ -352,15 +351,13 @@ void command_effects_mpop(uint32_t argc, const struct bytes *argv,
 static void write_name(const struct command_env *env, const struct element *e,
                        struct buffer *reply)
 {
-    (void)env;
-    resp_bulk(reply, e->name.data, e->name.size);
+    command_reply_bytes(env, e->name, reply);
 }
 
 static void write_value(const struct command_env *env, const struct element *e,
                         struct buffer *reply)
 {
-    (void)env;
-    resp_bulk(reply, e->value.data, e->value.size);
+    command_reply_bytes(env, e->value, reply);
 }
 
 const struct element_form element_form_name = {write_name, 1, FORM_ARRAY};

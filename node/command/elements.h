@@ -9,6 +9,7 @@
 
 #include "node/command/internal.h"
 #include "node/store/collection.h"
+#include "node/store/large.h"
 
 /* Open a key of this type, or an empty collection if it is absent. */
 bool command_open(struct command_env *env, struct bytes key, uint8_t type,
@@ -140,6 +141,14 @@ void command_counted_reply(uint32_t argc, const struct bytes *argv, uint32_t at,
 void command_optional_destination(uint32_t at, struct command_effects *effects);
 
 /* ---- replies ---- */
+
+/* A bulk string with the name or value of an element, which may be large. */
+static inline void command_reply_bytes(const struct command_env *env,
+                                       struct bytes data, struct buffer *reply)
+{
+    store_expect(env->store, data.size);
+    resp_bulk(reply, data.data, data.size);
+}
 
 /* How a reply shows an element. */
 struct element_form {

@@ -362,7 +362,7 @@ static void reply_matches(const struct search *s)
         if (n_extras > 0) {
             resp_array(reply, 1 + n_extras);
         }
-        resp_bulk(reply, m->name.data, m->name.size);
+        command_reply_bytes(s->env, m->name, reply);
         if (q->with_distance) {
             geo_reply_distance(m->distance_m / q->unit_m, reply);
         }

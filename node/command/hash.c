@@ -6,9 +6,8 @@
 static void write_pair(const struct command_env *env, const struct element *e,
                        struct buffer *reply)
 {
-    (void)env;
-    resp_bulk(reply, e->name.data, e->name.size);
-    resp_bulk(reply, e->value.data, e->value.size);
+    command_reply_bytes(env, e->name, reply);
+    command_reply_bytes(env, e->value, reply);
 }
 
 static const struct element_form form_map = {write_pair, 2, FORM_MAP};
@@ -206,7 +205,7 @@ bool command_reply_fields(struct command_env *env, const struct collection *c,
     for (uint32_t i = 0; i < n; i++) {
         struct bytes value = {NULL, 0};
         if (command_get_field(env, c, names[i], &value)) {
-            resp_bulk(reply, value.data, value.size);
+            command_reply_bytes(env, value, reply);
         } else {
             resp_null(reply);
         }

@@ -211,7 +211,7 @@ static void get_and_change(struct command_env *env, struct call *call,
         if (!call->deletes) {
             (void)change_field(call, call->names[i], 0);
         } else if (collection_get(&call->hash, call->names[i], &value)) {
-            resp_bulk(reply, value.data, value.size);
+            command_reply_bytes(env, value, reply);
             (void)collection_remove(&call->hash, call->names[i]);
         } else {
             resp_null(reply);

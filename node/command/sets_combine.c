@@ -122,7 +122,7 @@ static bool take_search(struct combination *k, struct bytes name)
 static void emit(struct combination *k, struct bytes name)
 {
     if (k->output == TO_REPLY) {
-        resp_bulk(k->reply, name.data, name.size);
+        command_reply_bytes(k->env, name, k->reply);
         (void)take_work(k, 0);
     } else if (k->output == TO_KEY && take_search(k, name) &&
                collection_put(&k->result, name, (struct bytes){NULL, 0})) {

@@ -322,7 +322,7 @@ static void reply_values(struct sort *s, const struct entry *entries,
         uint64_t work = COMMAND_WORK_VISIT + value.size / COMMAND_WORK_BYTES;
 
         if (value.data != NULL) {
-            resp_bulk(reply, value.data, value.size);
+            command_reply_bytes(s->env, value, reply);
         } else {
             resp_null(reply);
         }

@@ -256,8 +256,8 @@ uint64_t stream_reply_entry(const struct command_env *env,
     for (uint64_t i = 0; i < e->n_fields; i++) {
         struct bytes field, value;
         stream_next_field(e, &field, &value);
-        resp_bulk(reply, field.data, field.size);
-        resp_bulk(reply, value.data, value.size);
+        command_reply_bytes(env, field, reply);
+        command_reply_bytes(env, value, reply);
         n_bytes += field.size + value.size;
         store_pace(env->store, STORE_WORK_VISIT);
     }

@@ -59,7 +59,7 @@ struct handover_verdict handover_decide(const struct handover_facts *f)
     if (f->next.is_ahead && !(f->follows_backlog && f->next.has_backlog)) {
         return verdict(HANDOVER_BACKLOG, f->next.id);
     }
-    if (f->led_ms < DIAGNOSIS_CONFIRM_MS || f->grace_ms > 0) {
+    if (f->led_ms < DIAGNOSIS_CONFIRM_MS) {
         return verdict(HANDOVER_NONE, 0);
     }
     if (is_slow && f->slow_ms >= DIAGNOSIS_CONFIRM_MS &&
@@ -142,13 +142,14 @@ static void update_placement(struct replica *r)
 
 /* The commit time up to which a slow leader stays. The other voters are asked
  * too, because they may have seen moves before this process started. */
-static uint32_t tolerated_us(const struct replica *r)
+static uint32_t tolerated_us(const struct replica *r, uint64_t slow_ms)
 {
     uint64_t us = handover_tolerated_us(r);
 
     /* Large work delays the probes, and their results outlast its grace
-     * period. */
-    if (r->driver.now_ms < r->pulse.grace_until_ms + FOLLOWER_MS) {
+     * period. Steady large work must not keep a slow leader permanently. */
+    if (r->driver.now_ms < r->pulse.grace_until_ms + FOLLOWER_MS &&
+        slow_ms < DIAGNOSIS_CONFIRM_MS + FOLLOWER_MS) {
         us = number_max(us, r->pulse.grace_ms * 1000);
     }
     if (is_placed(r) && r->handover.placed_us != SICKNESS_UNKNOWN) {
@@ -199,7 +200,7 @@ static struct handover_facts collect_facts(struct replica *r,
         .full_ms = replica_now(r) - r->handover.space_ms,
         .slow_ms = own->slow_ms,
         .sickness = own->now,
-        .tolerated_us = tolerated_us(r),
+        .tolerated_us = tolerated_us(r, own->slow_ms),
         .self = self,
         .next = successor_find(r, 0, 0)};
 }

@@ -27,15 +27,18 @@ static uint64_t span_ms(const struct replica *r, enum span span)
 }
 
 /* If this disk is slow, that of the target may be too. Entries that are
- * accepted while the target writes its vote would make it lose the election. */
-static uint64_t disk_ms(const struct replica *r)
+ * accepted while the target writes its vote would make it lose the election. A
+ * far target needs a round trip for each step. */
+static uint64_t slack_ms(struct replica *r, uint64_t target)
 {
-    enum { N_WRITES = 4 };
+    enum { N_WRITES = 4, N_TRIPS = 2 };
+    const struct replica_peer *peer =
+        replica_find_peer(r, target != 0 ? target : successor_find(r, 0, 0).id);
+    uint64_t trip_us = peer != NULL ? pulse_trip_us(&peer->link) : 0, ms;
     struct raftlog_stats log;
-    uint64_t ms;
 
     raftlog_get_stats(r->log, &log);
-    ms = N_WRITES * log.recent_write_us / 1000;
+    ms = (N_WRITES * log.recent_write_us + N_TRIPS * trip_us) / 1000;
     return ms < span_ms(r, SPAN_ELECTING)
                ? 0
                : number_min(ms, (uint64_t)ELECTION_DELAY_TIMEOUTS *
@@ -45,7 +48,7 @@ static uint64_t disk_ms(const struct replica *r)
 static uint64_t transfer_end_ms(const struct replica *r)
 {
     return r->transfer.begin_ms + span_ms(r, SPAN_TRANSFER) +
-           2 * r->transfer.disk_ms; /* to catch up, and to be elected */
+           2 * r->transfer.slack_ms; /* to catch up, and to be elected */
 }
 
 /* ---- phases ---- */
@@ -131,7 +134,7 @@ void leader_transfer_begin(struct replica *r, uint64_t target,
                                            .target = target,
                                            .term = replica_term(r),
                                            .begin_ms = replica_now(r),
-                                           .disk_ms = disk_ms(r)};
+                                           .slack_ms = slack_ms(r, target)};
     if (reason == HANDOVER_STUCK) {
         resign(r);
         return;
@@ -237,7 +240,7 @@ static bool target_is_close(struct replica *r, uint64_t now)
         return false;
     }
     if (now - t->round_ms > (is_late(r)
-                                 ? span_ms(r, SPAN_CLOSE_LATE) + t->disk_ms
+                                 ? span_ms(r, SPAN_CLOSE_LATE) + t->slack_ms
                                  : span_ms(r, SPAN_CLOSE))) {
         begin_round(r);
     }
@@ -386,7 +389,7 @@ static uint64_t phase_end_ms(const struct replica *r)
 
     switch (t->phase) {
     case LEADER_TRANSFER_ELECTING:
-        return t->phase_ms + span_ms(r, SPAN_ELECTING) + t->disk_ms +
+        return t->phase_ms + span_ms(r, SPAN_ELECTING) + t->slack_ms +
                t->trip_ms;
     case LEADER_TRANSFER_RESTING:
         return t->phase_ms + span_ms(r, SPAN_RESTING);

@@ -48,8 +48,8 @@ struct leader_transfer {
     uint64_t target;             /* 0: by the ranking */
     uint64_t tried;              /* the target of the last attempt; 0: none */
     uint64_t begin_ms, phase_ms; /* when it and its phase began */
-    uint64_t disk_ms;            /* more time for the target's writes */
-    uint64_t trip_ms;            /* and for its link, once it was told */
+    uint64_t slack_ms;           /* more time for a slow or far target */
+    uint64_t trip_ms;            /* and a round trip, once it was told */
     /* The last entry of the log at round_ms. */
     uint64_t round_index, round_ms;
     /* After the last one: see leader_transfer_has_failed and _abstains. */

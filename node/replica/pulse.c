@@ -81,12 +81,16 @@ static uint64_t timeout_for(const struct replica *r,
                             r->options.election_timeout_ms);
 }
 
-void pulse_send(struct replica *r, uint64_t term)
+/* step_ms: the grace period for a step that begins now; 0: none does. */
+static void send_pulses(struct replica *r, uint64_t term, uint64_t step_ms)
 {
     struct wire_message m = {.type = WIRE_PULSE};
     uint64_t now = replica_now(r);
+    bool may_stall = step_ms > 0 || now < r->pulse.stall_until_ms;
+    uint64_t grace_ms = number_max(step_ms, pulse_grace_ms(r));
 
     r->pulse.sent_ms = now;
+    r->pulse.announced_ms = step_ms;
     m.as.pulse.term = term;
     if (now >= r->pulse.probed_ms + PROBE_MS) {
         r->pulse.probed_ms = now;
@@ -95,10 +99,16 @@ void pulse_send(struct replica *r, uint64_t term)
     for (unsigned i = 0; i < CLUSTER_MEMBERS_MAX; i++) {
         if (gets_pulses(r, &r->peers[i])) {
             m.as.pulse.timeout_ms =
-                timeout_for(r, &r->peers[i]) | pulse_grace_ms(r) << 32;
+                may_stall ? r->options.election_timeout_ms | grace_ms << 32
+                          : timeout_for(r, &r->peers[i]);
             send_urgent(r, r->peers[i].id, &m);
         }
     }
+}
+
+void pulse_send(struct replica *r, uint64_t term)
+{
+    send_pulses(r, term, 0);
 }
 
 void replica_expect_stall(struct replica *r)
@@ -122,19 +132,39 @@ uint64_t replica_grace_ms(const struct replica *r)
     return pulse_grace_ms(r);
 }
 
+static void extend_grace(struct replica *r, uint64_t ms)
+{
+    /* A shorter grace period must not restart a longer one that still runs. */
+    if (ms >= pulse_grace_ms(r)) {
+        r->pulse.grace_ms = ms;
+        r->pulse.grace_until_ms = r->driver.now_ms + STALL_MS + ms;
+    }
+}
+
+/* Call while a stall is expected: only then do pulses carry the period. */
 static void ask_for_grace(struct replica *r, uint64_t wanted_ms)
 {
     uint64_t ms = number_min(wanted_ms, GRACE_MS_MAX),
              before_ms = pulse_grace_ms(r);
 
-    /* A request for a shorter grace period must not restart a longer period
-     * that is still running. */
-    if (ms >= before_ms) {
-        r->pulse.grace_ms = ms;
-        r->pulse.grace_until_ms = r->driver.now_ms + STALL_MS + ms;
-    }
+    extend_grace(r, ms);
     if (ms > 2 * before_ms && replica_is_leader(r)) {
         pulse_send(r, replica_term(r));
+    }
+}
+
+/* Steps can follow each other without a turn of the loop, so the pulses that
+ * are due also leave from here. */
+void pulse_expect_step(struct replica *r, uint64_t n_bytes, bool is_replicated)
+{
+    uint64_t ms = number_min(n_bytes / GRACE_BYTES_PER_MS, GRACE_MS_MAX);
+
+    if (is_replicated) {
+        extend_grace(r, ms);
+    }
+    if (ms > 2 * r->pulse.announced_ms ||
+        replica_now(r) >= pulse_deadline_ms(r)) {
+        send_pulses(r, replica_term(r), ms);
     }
 }
 
@@ -154,6 +184,7 @@ void replica_expect_bytes(struct replica *r, uint64_t size)
 void pulse_expect_work(struct replica *r, uint64_t work_ms)
 {
     if (work_ms >= GRACE_WORK_MS_MIN && replica_is_leader(r)) {
+        replica_expect_stall(r);
         ask_for_grace(r, number_min(work_ms, GRACE_WORK_MS_MAX) / 2);
     }
 }
@@ -280,7 +311,7 @@ void pulse_hold_timer(struct replica *r)
         }
         if (r->transfer.has_started) { /* the target writes its vote */
             end_ms =
-                number_max(end_ms, r->transfer.phase_ms + r->transfer.disk_ms);
+                number_max(end_ms, r->transfer.phase_ms + r->transfer.slack_ms);
         }
     }
     if (now < end_ms) {

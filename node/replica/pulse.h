@@ -11,7 +11,9 @@
  * Nodes cannot pause while they copy a large entry. While such an entry is in
  * progress, a pulse also has a grace period, which grows with the size of the
  * entry. The voter counts silence only after the grace period, and the leader
- * checks its majority that much later. A closed connection ends the period.
+ * checks its majority that much later. A closed connection ends the period, and
+ * so does the next pulse. So the period for one step of a command, such as the
+ * copy of a large value, ends with that step.
  *
  * The voter tolerates at least twice the longest gap between two messages of a
  * leader in the last ten minutes, up to the election timeout. So a stall that
@@ -52,6 +54,8 @@ struct pulse {
     /* How much a large request extends the election timeout, and until when;
      * see replica_expect_bytes. */
     uint64_t grace_ms, grace_until_ms;
+    /* The period for a step in the last pulse; 0: that announced none. */
+    uint64_t announced_ms;
     /* As leader: when libraft last checked that a majority answers, and when
      * pulse_hold_timer last postponed the next check. */
     uint64_t checked_ms, postponed_ms;
@@ -91,6 +95,10 @@ uint64_t pulse_grace_ms(const struct replica *r);
 /* As leader: extend the grace period, because an entry or task has already run
  * for work_ms and may soon be unable to pause. */
 void pulse_expect_work(struct replica *r, uint64_t work_ms);
+/* As leader: ask for a grace period for a step of n_bytes that begins now. If
+ * the followers will take that step too, this node also waits longer for them.
+ */
+void pulse_expect_step(struct replica *r, uint64_t n_bytes, bool is_replicated);
 /* Keep libraft's election timer from expiring during a grace period, by
  * restarting it. Call before the other timers run. */
 void pulse_hold_timer(struct replica *r);

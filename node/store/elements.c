@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "node/store/large.h"
 #include "node/store/node.h"
 #include "node/store/place.h"
 #include "node/store/runs.h"
@@ -96,6 +97,7 @@ int elements_key(struct store *s, struct store_scratch *scratch, uint64_t id,
     size_t size = ELEMENTS_ID_SIZE + a.size + b.size;
     struct byte_writer w;
 
+    store_expect(s, size);
     if (size > scratch->capacity &&
         array_reserve(&scratch->data, &scratch->capacity, size, 1) != 0) {
         return ERR_NOMEM;

@@ -1,7 +1,6 @@
 /* The notice before a large step; see large.h. */
 #include "node/store/large.h"
 
-#include "node/store/head.h"
 #include "node/store/internal.h"
 #include "util/number.h"
 
@@ -20,17 +19,6 @@ void store_announce(struct store *s, uint64_t n_bytes)
 uint64_t store_expected_bytes(const struct store *s)
 {
     return s->expected_bytes;
-}
-
-void store_expect_elements(struct store *s, const struct store_item *item)
-{
-    struct head head;
-
-    if (s->has_large_elements &&
-        head_decode(store_item_type(item), store_item_value(item), &head)) {
-        /* element_max stays when that element is removed. */
-        store_expect(s, number_min(head.element_max, head.bytes));
-    }
 }
 
 int large_write(struct store *s, struct store_item *item, size_t offset,

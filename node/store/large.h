@@ -26,9 +26,6 @@ static inline void store_expect(struct store *s, uint64_t n_bytes)
     }
 }
 
-/* Call before a command uses an item. Any use of a collection may copy or
- * compare its largest element. */
-void store_expect_elements(struct store *s, const struct store_item *item);
 /* For the store_pace_cb: the bytes of the step that this call announces, in
  * which case it must not pause. 0: the call comes from store_pace. */
 uint64_t store_expected_bytes(const struct store *s);

@@ -250,6 +250,7 @@
     X(volumes_deletion_undone) \
     X(volumes_log_small) \
     X(sick_latency_checked) \
+    X(sick_page_read) \
     X(sick_leader_stuck) \
     X(sick_leader_slow) \
     X(sick_leader_replaced) \

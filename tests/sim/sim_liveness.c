@@ -300,17 +300,8 @@ static void await_onset(struct liveness *l)
     }
 }
 
-/* A busy leader hands over only to a voter that answers within half an election
- * timeout (docs/reference/LEADERS.md). */
-static bool can_hand_over(const struct liveness *l)
-{
-    return 2 * l->link_us < l->sim->options.election_timeout_ms * 1000ULL / 2;
-}
-
 static enum lasting draw_lasting(struct liveness *l, const struct sim_node *n)
 {
-    enum lasting kind;
-
     if (n == sim_leader(l->sim) && has_fetched(l->sim, 0) &&
         sim_random_chance(&l->random, 500)) {
         return LASTING_FROZEN; /* its connections stay open */
@@ -323,8 +314,7 @@ static enum lasting draw_lasting(struct liveness *l, const struct sim_node *n)
     if (l->sim->options.n_nodes == 5 && sim_random_chance(&l->random, 400)) {
         return n == sim_leader(l->sim) ? LASTING_LINKS : LASTING_HUNG_DISK;
     }
-    kind = (enum lasting)sim_random_below(&l->random, LASTING_N);
-    return kind == LASTING_FULL_DISK && !can_hand_over(l) ? LASTING_DEAD : kind;
+    return (enum lasting)sim_random_below(&l->random, LASTING_N);
 }
 
 static void afflict_minority(struct liveness *l)

@@ -84,7 +84,7 @@ void scenario_overload(struct scenario *s, unsigned n, char **w)
     }
 }
 
-/* observe T [slow] [bytes N] [extra N] */
+/* observe T [slow] [page] [bytes N] [extra N] */
 void scenario_observe(struct scenario *s, unsigned n, char **w)
 {
     struct sim_witness_options o;
@@ -93,6 +93,8 @@ void scenario_observe(struct scenario *s, unsigned n, char **w)
     for (unsigned i = 2; i < n; i++) {
         if (strcmp(w[i], "slow") == 0) {
             o.may_be_slow = true;
+        } else if (strcmp(w[i], "page") == 0) {
+            o.reads_page = true;
         } else if (strcmp(w[i], "bytes") == 0 && i + 1 < n) {
             o.large_bytes = scenario_number(s, w[++i]);
         } else if (strcmp(w[i], "extra") == 0 && i + 1 < n) {

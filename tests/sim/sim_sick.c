@@ -210,6 +210,9 @@ void sim_sick_run(struct sim *sim)
 
     sim_witness_options_init(&o, 0);
     start_all(sim);
+    if (sim->options.seed % 8 == 1) {
+        sim_witness_write_page(sim, &o);
+    }
     if (sim_random_chance(random, 200)) {
         set_priorities(sim);
         o.n_extra = 1; /* an election ignores them */

@@ -61,12 +61,16 @@ void sim_sick_run(struct sim *sim);
 struct sim_witness_options {
     uint64_t duration_us; /* 0: until the latency has been checked */
     uint64_t large_bytes; /* of every third request */
+    bool reads_page;      /* see sim_witness_write_page */
     bool may_be_slow;     /* a slow leader may stay */
     unsigned n_extra;     /* changes of the leader that no sickness causes */
 };
 
 void sim_witness_options_init(struct sim_witness_options *o,
                               uint64_t duration_us);
+/* Write a large value to the healthy cluster. With these options, a client of
+ * the leader reads it about three times a second. */
+void sim_witness_write_page(struct sim *sim, struct sim_witness_options *o);
 /* Run a client at each voter, and fail the run if the cluster serves worse or
  * changes its leader more often than the injected faults explain. README.md has
  * the bounds. Sicknesses must be the only faults, apart from nodes that are

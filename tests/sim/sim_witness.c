@@ -3,7 +3,8 @@
  *
  * A witness is a client of one node. It sends a small write, a large write and
  * a read in turn, and repeats a request until it succeeds. The witnesses of
- * sick nodes are not judged; they give a sick leader the longest log. */
+ * sick nodes are not judged; they give a sick leader the longest log. If the
+ * run has a page, the witness of the leader reads that in every fourth read. */
 #include "tests/sim/sim.h"
 
 #include <assert.h>
@@ -135,7 +136,11 @@ static void submit(struct observation *o, struct witness *w)
     int64_t padding = sim->value_padding;
 
     op.key[0] = sim_key_find(sim, "witness");
-    if (w->n_done % 3 != 2) {
+    if (o->options->reads_page && w == &o->witnesses[o->leader] &&
+        w->n_done % 12 == 2) {
+        COVER(sick_page_read);
+        op.key[0] = sim_key_find(sim, "page");
+    } else if (w->n_done % 3 != 2) {
         op.kind = SIM_OP_SET;
         op.argument = 1000000 + ++sim->n_values;
     }
@@ -206,6 +211,26 @@ static struct sim_client *find_client(struct sim *sim, unsigned id)
         sim->nodes[id].witness = sim_witness_add_client(sim, id);
     }
     return sim->nodes[id].witness;
+}
+
+void sim_witness_write_page(struct sim *sim, struct sim_witness_options *o)
+{
+    enum { PAGE_BYTES = 5 * 1000 * 1000, CALM_US = 12 * 1000 * 1000 };
+    struct sim_op op = {.kind = SIM_OP_SET,
+                        .n_keys = 1,
+                        .key = {sim_key_find(sim, "page")},
+                        .argument = 1000000 + ++sim->n_values};
+    struct sim_client *c = find_client(sim, 1);
+    int64_t padding = sim->value_padding;
+
+    sim->value_padding = PAGE_BYTES;
+    (void)sim_client_submit(c, op);
+    sim->value_padding = padding;
+    sim_advance(sim, CALM_US); /* a large write delays a handover */
+    if (!c->last_ok) {
+        sim_fail(sim, "the page was not written: %s", c->last_error);
+    }
+    o->reads_page = true;
 }
 
 /* ---- verdicts ---- */

@@ -46,7 +46,7 @@ static void test_handover_rules_give_their_verdicts(void **state)
         {{LEADS, LONG, SLOW, .is_placed = true}, HANDOVER_SLOW, 0},
         {{LEADS, LONG, SLOW, .tolerated_us = 29999}, HANDOVER_SLOW, 0},
         {{LEADS, LONG, SLOW, .tolerated_us = 30000}, HANDOVER_NONE, 0},
-        {{LEADS, LONG, SLOW, .grace_ms = 100}, HANDOVER_NONE, 0},
+        {{LEADS, LONG, SLOW, .grace_ms = 100}, HANDOVER_SLOW, 0},
         {{LEADS, LONG, SLOW, .has_failed = true}, HANDOVER_NONE, 0},
         {{LEADS, SLOW, .led_ms = MINUTE, .slow_ms = 1999}, HANDOVER_NONE, 0},
         {{LEADS, SLOW, .led_ms = 1999, .slow_ms = MINUTE}, HANDOVER_NONE, 0},
@@ -54,7 +54,7 @@ static void test_handover_rules_give_their_verdicts(void **state)
         {{LEADS, .led_ms = 900, STUCK(900)}, HANDOVER_STUCK, 0},
         {{LEADS, .led_ms = 900, STUCK(899)}, HANDOVER_NONE, 0},
         {{LEADS, .led_ms = 899, STUCK(900)}, HANDOVER_NONE, 0},
-        {{LEADS, LONG, STUCK(900), .grace_ms = 1}, HANDOVER_NONE, 0},
+        {{LEADS, .led_ms = 901, STUCK(900), .grace_ms = 1}, HANDOVER_NONE, 0},
         {{LEADS, LONG, STUCK(900), .tolerated_us = UINT32_MAX,
           .has_failed = true},
          HANDOVER_STUCK,
@@ -325,6 +325,40 @@ static void test_handover_slowness_after_large_work_is_ignored(void **state)
     followers[2].trip_ms = followers[3].trip_ms = 100;
     replica_expect_bytes(s.r, 4 << 20);
     assert_in_range(run(MINUTE), 1, 8 * SECOND);
+    harness_close(&s);
+}
+
+/* Returns the time until the handover; 0: none within a minute. */
+static uint64_t run_with_large_work(void)
+{
+    for (uint64_t ms = 0; ms < MINUTE; ms += SECOND / 2) {
+        replica_expect_bytes(s.r, 64 << 20);
+        if (run(SECOND / 2) < SECOND / 2) {
+            return ms + SECOND / 2;
+        }
+    }
+    return 0;
+}
+
+static void test_handover_steady_large_work_keeps_no_slow_leader(void **state)
+{
+    (void)state;
+    lead();
+    assert_stays(8 * SECOND);
+    followers[2].trip_ms = followers[3].trip_ms = 100;
+    assert_in_range(run_with_large_work(), 10 * SECOND, 18 * SECOND);
+    assert_announced(HANDOVER_SLOW, SICKNESS_LINK, false);
+    harness_close(&s);
+}
+
+static void test_handover_priority_counts_during_large_work(void **state)
+{
+    (void)state;
+    lead();
+    assert_stays(3 * SECOND);
+    followers[3].fitness.priority = 101;
+    assert_in_range(run_with_large_work(), 1, 2 * SECOND);
+    assert_announced(HANDOVER_PRIORITY, SICKNESS_NONE, false);
     harness_close(&s);
 }
 
@@ -719,6 +753,8 @@ int main(void)
             test_handover_far_leader_transfers_to_the_highest_priority),
         cmocka_unit_test(test_handover_one_slow_second_is_ignored),
         cmocka_unit_test(test_handover_slowness_after_large_work_is_ignored),
+        cmocka_unit_test(test_handover_steady_large_work_keeps_no_slow_leader),
+        cmocka_unit_test(test_handover_priority_counts_during_large_work),
         cmocka_unit_test(test_handover_only_a_long_gap_restarts_the_count),
         cmocka_unit_test(test_handover_slow_leader_stays_while_a_voter_asks),
         cmocka_unit_test(

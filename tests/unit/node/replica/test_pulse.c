@@ -148,9 +148,25 @@ static void test_pulse_grace_follows_what_a_request_makes(void **state)
         {"BITCOUNT a", true},
         {"EVAL redis.call([[rpush]],[[q]],redis.call([[get]],[[a]])) 0", true},
         {"LMOVE q r LEFT LEFT", true},
-        {"RPUSH r x y", true},
+        {"RPUSH r x y", false},
         {"LPOP r", true},
         {"LPOP r", false}, /* the large element is gone */
+        {"EVAL redis.call([[hset]],[[h]],1,redis.call([[get]],[[a]])) 0", true},
+        {"HSET h 2 x", false},
+        {"HGET h 2", false},
+        {"HEXISTS h 1", false},
+        {"HKEYS h", false},
+        {"HGET h 1", true},
+        {"HMGET h 1", true},
+        {"HVALS h", true},
+        {"HGETALL h", true},
+        {"DUMP h", true},
+        {"EVAL redis.call([[sadd]],[[s]],redis.call([[get]],[[a]])) 0", true},
+        {"SISMEMBER s x", false},
+        {"SMEMBERS s", true},
+        {"SUNION s s", true},
+        {"SUNIONSTORE t s s", true},
+        {"SORT s ALPHA", true},
         {"SADD set aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa", false},
         {"SRANDMEMBER set -100000", true}};
 
@@ -164,6 +180,24 @@ static void test_pulse_grace_follows_what_a_request_makes(void **state)
             fail_msg("%s asks for %u ms", cases[i].line, (unsigned)ms);
         }
     }
+}
+
+/* Otherwise steady reads would prolong each failover. */
+static void test_pulse_grace_for_a_step_ends_with_the_step(void **state)
+{
+    (void)state;
+    harness_open(&s, 1, 3);
+    lead(100);
+    assert_true(grace_for("SETBIT a 40000000 1") > 0);
+    harness_advance(&s, INTERVAL_MS);
+    assert_int_equal(asked_ms(), MIN_MS);
+    assert_true(replica_grace_ms(s.r) > 0); /* the followers apply it too */
+
+    assert_true(grace_for("GET a") > 0);
+    assert_int_equal((uint32_t)asked_ms(), MAX_MS);
+    harness_advance(&s, INTERVAL_MS);
+    assert_int_equal(asked_ms(), MIN_MS);
+    assert_int_equal(replica_grace_ms(s.r), 0);
 }
 
 static void test_pulse_of_a_large_entry_postpones_stepping_down(void **state)
@@ -326,6 +360,7 @@ int main(void)
         TEST(announces_an_expected_stall_at_once),
         TEST(of_a_replaced_leader_does_not_wait_for_disk),
         TEST(grace_follows_what_a_request_makes),
+        TEST(grace_for_a_step_ends_with_the_step),
         TEST(of_a_large_entry_postpones_stepping_down),
         TEST(answer_early_in_the_grace_period_counts),
         TEST(silence_begins_after_the_grace_period),
