@@ -49,7 +49,7 @@ static void *heap_alloc(size_t size)
 
 /* A mapping for memory_free. NULL: use the heap, which may have the addresses
  * under ulimit -v. */
-static void *mapped_alloc(size_t size, int advice)
+static void *mapped_alloc(size_t size)
 {
     size_t *head, total = MEMORY_HEAD_BYTES + size;
 
@@ -62,7 +62,7 @@ static void *mapped_alloc(size_t size, int advice)
     if (head == NULL) {
         return NULL;
     }
-    (void)madvise(head, total, advice);
+    (void)madvise(head, total, MADV_HUGEPAGE);
     *head = total;
     __atomic_add_fetch(&mapped_bytes, total, __ATOMIC_RELAXED);
     return (char *)head + MEMORY_HEAD_BYTES;
@@ -70,14 +70,9 @@ static void *mapped_alloc(size_t size, int advice)
 
 void *memory_alloc(size_t size)
 {
-    void *data = mapped_alloc(size, MADV_HUGEPAGE);
+    void *data = mapped_alloc(size);
 
     return data != NULL ? data : heap_alloc(size);
-}
-
-void *memory_alloc_sparse(size_t size)
-{
-    return mapped_alloc(size, MADV_NOHUGEPAGE);
 }
 
 void memory_free(void *data)

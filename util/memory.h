@@ -18,10 +18,7 @@ enum {
 /* Allocate like malloc, but from MEMORY_LARGE_BYTES on as a mapping with large
  * pages, if one is available. NULL: out of memory. */
 void *memory_alloc(size_t size);
-/* Allocate zeros as such a mapping, but with small pages, each of which costs
- * nothing until it is used. NULL: no mapping is available. */
-void *memory_alloc_sparse(size_t size);
-/* Free a result of these two, or a page-aligned one of posix_memalign. */
+/* Free a result of that, or a page-aligned one of posix_memalign. */
 void memory_free(void *data);
 /* The size of all mappings of memory_alloc. */
 size_t memory_mapped_bytes(void);

@@ -156,17 +156,15 @@ static int value_prepare(struct value **v, size_t size, size_t offset,
         memset(old->data + size, 0, gap);
         return 0;
     }
-    new = gap > new_size / 8 * 7 ? memory_alloc_sparse(value_space(new_size))
-                                 : NULL;
+    new = value_alloc(new_size);
     if (new == NULL) {
-        new = value_alloc(new_size);
-        if (new == NULL) {
-            return ERR_NOMEM;
-        }
-        memset(new->data + size, 0, gap);
+        return ERR_NOMEM;
     }
-    *new = (struct value){.refs = 1, .hash = old->hash};
+    new->hash = old->hash;
     memcpy(new->data, old->data, size);
+    /* Even where the kernel supplies zeros, write them: the value must take its
+     * pages now, as it does when it is loaded. */
+    memset(new->data + size, 0, gap);
     value_unref(old);
     *v = new;
     return 0;

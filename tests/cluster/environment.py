@@ -10,7 +10,7 @@ import tempfile
 import time
 import unittest
 
-from testbed import Connection, Node, take_programs, until
+from testbed import Connection, Node, Refusal, take_programs, until
 
 PROGRAM, = take_programs(1)
 STOP_S = 20
@@ -153,6 +153,17 @@ class Environment(unittest.TestCase):
                 reader.socket.recv(1)
             self.assertLess(info(node, 'used_memory_peak'), 320 << 20)
             until(lambda: info(node, 'output_bytes') <= 48 << 20, limit_s=STOP_S)
+
+    def test_zeros_and_copies_count_with_their_size_after_a_start(self):
+        for command in ('COPY', 'first', '{}'), ('SETBIT', '{}', '64000000', '1'):
+            with self.subTest(command[0]), small_node() as node:
+                client = Connection(node.port)
+                client.call('CONFIG', 'SET', 'memory-max', '256m')
+                client.call('SETBIT', 'first', 64000000, 1)
+                with self.assertRaisesRegex(Refusal, '^OOM'):
+                    for i in range(40):
+                        client.call(*(word.format(i) for word in command))
+                self.assertIn(client.call('DBSIZE'), range(12, 28))  # of 8 MB each
 
     def test_largest_transaction_fits_a_small_node(self):
         with small_node() as node:
