@@ -2,7 +2,8 @@
  *
  * Happy path: the leader offers its manifest; the missing files are requested
  * in a window of chunks and written to incoming/; a pool thread verifies their
- * content ids, and then decodes the chain to check its blocks and state hash.
+ * content ids, blocks and state hash. Deltas are checked against the store
+ * (forecast.h); if that fails, and for a base, the whole chain is decoded.
  * Only then is the offer passed to Raft. If Raft accepts it, installer.c
  * continues. If the log here has the entries and they are committed, Raft is
  * not asked: the chain only saves applying them (replay.c).
@@ -17,9 +18,7 @@
  *
  * Failure cases:
  *   a chunk does not arrive     requested again, from the next node
- *   no node has a file          asked again for as long as it would take to
- *                               fetch once more what has arrived; then the
- *                               offer is fetched, or the next one. A silent
+ *   no node has a file          the offer is fetched, or the next one. A silent
  *                               node is awaited only if it is the leader
  *   the leader is replaced      if no chunks arrive, the new leader's offer
  *                               replaces the fetch
@@ -34,6 +33,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/snapshots/forecast.h"
 #include "util/block.h"
 #include "util/number.h"
 
@@ -56,6 +56,8 @@ struct fetch {
     /* The pool thread's while working. Not next to the loop's flags: a compiler
      * may read neighbors together. */
     struct snapshot_receiver *receiver;
+    struct forecast forecast;
+    bool is_forecasting; /* else the whole chain is checked */
     bool verified;
     bool may_resume; /* an earlier fetch, if its files are still here */
     bool resumes;    /* wanted has files of that one, not of the offer */
@@ -96,6 +98,7 @@ static void fetch_free(struct fetch *f)
     chunks_free(f->chunks);
     chunks_free(f->writing);
     snapshot_receiver_close(f->receiver);
+    forecast_close(&f->forecast);
     snapshot_manifest_clear(&f->offer);
     snapshot_manifest_clear(&f->wanted);
     snapshot_manifest_clear(&f->present);
@@ -255,11 +258,17 @@ static void write_work(void *arg)
     }
     chunks_free(f->writing);
     f->writing = NULL;
-    if (f->status == 0 && snapshot_receiver_complete(f->receiver)) {
+    if (f->status == 0 && !f->verified &&
+        snapshot_receiver_complete(f->receiver)) {
         f->status = snapshot_receiver_verify_ids(f->receiver, &f->info);
         f->verified = f->status == 0;
     }
-    if (f->verified) {
+    if (f->verified && f->is_forecasting) {
+        f->is_forecasting =
+            forecast_read(&f->forecast, f->dir, &f->present, &f->wanted) == 0;
+    }
+    if (f->verified && !f->is_forecasting && f->status == 0) {
+        forecast_close(&f->forecast);
         f->status = restore_check(f->dir, &f->wanted, &f->info);
     }
 }
@@ -317,15 +326,6 @@ static void ask_next(struct snapshots *s)
     ask_again(s);
 }
 
-/* Whether what has arrived could have been fetched again since then. Until
- * then a node that has it may return. */
-static bool is_worth_waiting(const struct snapshots *s)
-{
-    return (snapshots_now_ms(s) - s->fetch->arrived_ms) *
-               (s->options->snapshot_rate_bytes / 1024) / 1000 <
-           s->fetch->done_bytes / 1024;
-}
-
 /* The source does not have the next file. */
 static void source_refused(struct snapshots *s)
 {
@@ -344,9 +344,6 @@ static void source_refused(struct snapshots *s)
     if (next != 0 && next != f->refused_by && !has_asked_all) {
         ask_next(s);
         return;
-    }
-    if (is_worth_waiting(s)) {
-        return; /* the tick asks again */
     }
     err_set(&f->info, ERR_NOTFOUND, "no node has the files any more");
     if (f->resumes) {
@@ -391,6 +388,19 @@ static bool has_space(struct snapshots *s, struct fetch *f)
     return f->has_space;
 }
 
+/* Compare the deltas that were read with the store. False: the pool thread must
+ * read more of them, or else check the whole chain. */
+static bool store_confirms(struct snapshots *s, struct fetch *f)
+{
+    struct snapshots_view v = snapshots_view(s);
+    int rv = s->damaged ? ERR_CORRUPT
+                        : forecast_compare(&f->forecast, v.store,
+                                           v.applied_index, &f->wanted);
+
+    f->is_forecasting = rv == 1;
+    return rv == 0;
+}
+
 static void write_done(void *arg)
 {
     struct fetch *f = arg;
@@ -413,6 +423,8 @@ static void write_done(void *arg)
         discard_start(s);
     } else if (f->status != 0 || f->ended || !has_space(s, f)) {
         fetch_end(s, f->info.message);
+    } else if (f->verified && f->is_forecasting && !store_confirms(s, f)) {
+        write_start(s);
     } else if (f->verified) {
         install_verified(s);
     } else if (f->chunks != NULL) {
@@ -501,7 +513,7 @@ static bool keep_fetching(struct snapshots *s, const struct wire_message *m)
 {
     struct fetch *f = s->fetch;
     uint64_t idle_ms = snapshots_now_ms(s) - f->arrived_ms;
-    if (f->working || f->verified || is_worth_waiting(s)) {
+    if (f->working || f->verified) {
         return true;
     }
     /* A new leader may need this node for each commit. So wait for the former
@@ -582,6 +594,7 @@ static void fetch_start(struct snapshots *s, const struct wire_message *m,
     s->is_incoming_empty = false;
     f->offer = *manifest;
     f->may_resume = may_resume;
+    f->is_forecasting = true;
     memset(manifest, 0, sizeof *manifest);
     for (unsigned i = 0; i < f->wanted.n_files; i++) {
         f->extends |=

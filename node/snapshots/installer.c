@@ -143,6 +143,8 @@ static void load_start(struct snapshots *s, struct installer *t)
         merger_abort(s); /* its files are gone */
         raftlog_get_stats(s->log, &log);
         snapshots_set_chain(s, &chain, t->meta.clock_ms, log.plain_bytes);
+        /* The damaged file may be a part of the new chain. */
+        s->heal.is_suspect |= s->damaged;
         s->damaged = false;
         compaction_reset(&s->compaction);
     }

@@ -8,6 +8,7 @@
 #include <cmocka.h>
 
 #include "node/store/replies.h"
+#include "node/snapshots/forecast.h"
 #include "node/snapshots/restore.h"
 #include "node/store/collection.h"
 #include "snapshot/format.h"
@@ -153,15 +154,45 @@ static void test_elements_merge_omits_a_deleted_collection(void **state)
     assert_int_equal(n_ids, 1); /* an older file may have its elements */
 }
 
+/* Check the files from n_old on against a store, in n_steps or more steps. */
+static int forecast(struct chain *t, unsigned n_old, struct store *s,
+                    unsigned n_steps)
+{
+    struct snapshot_manifest present = t->manifest;
+    struct forecast f = {0};
+    unsigned n = 0;
+    int rv;
+
+    present.n_files = n_old;
+    do {
+        assert_int_equal(forecast_read(&f, t->dir, &present, &t->manifest), 0);
+        rv = forecast_compare(&f, s, n_old, &t->manifest);
+        n++;
+    } while (rv == 1);
+    forecast_close(&f);
+    assert_true(n >= n_steps);
+    return rv;
+}
+
+static struct store *load(struct chain *t, unsigned n_files)
+{
+    struct store *s;
+
+    assert_int_equal(store_new(&s), 0);
+    assert_int_equal(
+        restore_files(t->dir, &t->manifest, 0, n_files, s, NULL, &t->info), 0);
+    return s;
+}
+
 /* Load the chain in two parts, as a follower does that has the first files. */
 static void assert_loads(struct chain *t, unsigned n_old)
 {
-    struct store *loaded;
+    struct store *loaded = load(t, n_old);
 
-    assert_int_equal(store_new(&loaded), 0);
-    assert_int_equal(
-        restore_files(t->dir, &t->manifest, 0, n_old, loaded, NULL, &t->info),
-        0);
+    /* A delta fits any state within its range. */
+    for (unsigned n = 1; n <= n_old && n < t->manifest.n_files; n++) {
+        assert_int_equal(forecast(t, n, loaded, 1), 0);
+    }
     assert_int_equal(restore_files(t->dir, &t->manifest, n_old,
                                    t->manifest.n_files, loaded, NULL, &t->info),
                      0);
@@ -190,6 +221,68 @@ static void test_elements_that_moved_survive_any_part_of_a_chain(void **state)
     for (unsigned n_old = 1; n_old <= t->manifest.n_files; n_old++) {
         assert_loads(t, n_old);
     }
+}
+
+static void push(struct store *s, unsigned n_pushed, unsigned n_popped)
+{
+    struct collection c;
+
+    collection_open(&c, s, 3, bytes_of("queue"), STORE_LIST,
+                    store_get(s, 3, bytes_of("queue")));
+    for (unsigned i = 0; i < n_pushed; i++) {
+        collection_insert(&c, c.count, bytes_of("job"));
+    }
+    collection_remove_range(&c, 0, n_popped);
+    assert_int_equal(collection_save(&c), 0);
+}
+
+static void test_elements_forecast_of_runs_and_deletions_succeeds(void **state)
+{
+    struct chain *t = *state;
+    struct store *s;
+
+    push(t->store, 10000, 0);
+    take(t);
+    push(t->store, 1000, 9000);
+    assert_int_equal(store_delete(t->store, 3, bytes_of("zset")), 0);
+    assert_int_equal(store_delete(t->store, 3, bytes_of("a")), 0);
+    take(t);
+    s = load(t, 4);
+    assert_int_equal(store_delete(s, 3, bytes_of("zset")), 0);
+    assert_true(store_has_dropped(s));
+    assert_int_equal(forecast(t, 4, s, 3), 0);
+    store_free(s);
+}
+
+/* The delta replaces the head of that collection, so the state hash is right.
+ */
+static void test_elements_forecast_with_a_wrong_element_fails(void **state)
+{
+    struct chain *t = *state;
+    struct store *s = load(t, 2);
+
+    assert_int_equal(forecast(t, 2, s, 1), 0);
+    fill(s, "zset", STORE_ZSET, 2 * N_ELEMENTS, 1);
+    assert_int_equal(forecast(t, 2, s, 1), ERR_CORRUPT);
+    store_free(s);
+}
+
+static void test_elements_forecast_of_a_changing_store_fails(void **state)
+{
+    struct chain *t = *state;
+    struct snapshot_manifest present = t->manifest;
+    struct store *s = load(t, 3);
+    struct forecast f = {0};
+
+    push(t->store, 10000, 0);
+    take(t);
+    assert_int_equal(forecast_read(&f, t->dir, &present, &t->manifest), 0);
+    assert_int_equal(forecast_compare(&f, s, 3, &t->manifest), 1);
+    assert_int_equal(forecast_read(&f, t->dir, &present, &t->manifest), 0);
+    assert_int_equal(forecast_compare(&f, s, 4, &t->manifest), ERR_AGAIN);
+    assert_int_equal(forecast_compare(&f, NULL, 3, &t->manifest), ERR_AGAIN);
+    forecast_close(&f);
+    store_free(s);
 }
 
 static void test_elements_in_version_1_are_rejected(void **state)
@@ -262,6 +355,9 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(test_elements_chain_of_both_versions_is_loaded),
+        TEST(test_elements_forecast_of_runs_and_deletions_succeeds),
+        TEST(test_elements_forecast_with_a_wrong_element_fails),
+        TEST(test_elements_forecast_of_a_changing_store_fails),
         TEST(test_elements_merge_omits_a_deleted_collection),
         TEST(test_elements_that_moved_survive_any_part_of_a_chain),
         TEST(test_elements_golden_file_with_another_reply_is_loaded),

@@ -274,12 +274,55 @@ static void test_transfer_to_a_lagging_follower_sends_the_delta(void **state)
     teardown();
 }
 
-/* The base of the follower is damaged: it gets the one of the leader. */
+static void test_transfer_of_a_delta_reads_no_base(void **state)
+{
+    (void)state;
+    setup_lagging("k2");
+    fault_file_arm(FAULT_READ, 0, 0, FAULT_ONCE);
+    exchange();
+    assert_in_range(fault_file_bytes_read(), 1, fake_status(&b).bytes / 20);
+    assert_false(fault_file_disarm());
+    assert_same_state();
+    teardown();
+}
+
+/* As without a transfer, the next check finds the damage. */
+static void test_transfer_leaves_unnoticed_damage_to_the_healing(void **state)
+{
+    (void)state;
+    setup_lagging("k2");
+    fake_damage(&b, &b.s->chain.files[0]);
+    exchange();
+    assert_int_equal(a.n_sent_of[WIRE_SNAPSHOT_CHUNK], 1);
+    snapshots_check(b.s);
+    fake_advance(&b, 5000);
+    assert_int_equal(fake_stats(&b).heal.n_found, 1);
+    assert_false(fake_stats(&b).heal.is_damaged);
+    assert_same_state();
+    teardown();
+}
+
+static void test_transfer_after_a_lost_base_sends_everything(void **state)
+{
+    char path[FILE_PATH_MAX];
+    (void)state;
+    setup_lagging("k2");
+    assert_int_equal(file_path(path, b.s->dir, b.s->chain.files[0].name), 0);
+    assert_int_equal(file_unlink(path), 0);
+    exchange();
+    assert_true(a.n_sent_of[WIRE_SNAPSHOT_CHUNK] > 1);
+    assert_same_state();
+    teardown();
+}
+
+/* The follower has found that its base is damaged: it gets the one of the
+ * leader. */
 static void test_transfer_to_a_damaged_follower_sends_everything(void **state)
 {
     (void)state;
     setup_lagging("k2");
     fake_damage(&b, &b.s->chain.files[0]);
+    b.s->damaged = true;
     exchange();
     assert_true(a.n_sent_of[WIRE_SNAPSHOT_CHUNK] > 1);
     assert_same_state();
@@ -412,6 +455,19 @@ static void test_transfer_of_files_that_no_node_has_starts_again(void **state)
     (void)state;
     change_leader(false);
     exchange_three();
+    assert_has_base_of(&c);
+}
+
+/* The next leader needs this node for each commit. */
+static void test_transfer_from_a_dead_leader_waits_for_nothing(void **state)
+{
+    uint64_t began_ms;
+    (void)state;
+    change_leader(false);
+    b.options.snapshot_rate_bytes = SNAPSHOT_CHUNK_BYTES / 10;
+    began_ms = b.now_ms;
+    exchange_three();
+    assert_in_range(b.now_ms - began_ms, 0, 2000);
     assert_has_base_of(&c);
 }
 
@@ -738,6 +794,7 @@ static void test_transfer_replaces_a_damaged_copy_of_the_same_base(void **state)
     setup();
     exchange();
     fake_damage(&b, &b.s->chain.files[0]);
+    b.s->damaged = true;
     take_delta(&a);
     offer_and_exchange();
     assert_same_state();
@@ -823,6 +880,10 @@ int main(void)
         cmocka_unit_test(test_transfer_without_space_waits_for_it),
         cmocka_unit_test(test_transfer_during_a_throttled_snapshot_succeeds),
         cmocka_unit_test(test_transfer_installs_the_snapshot),
+        cmocka_unit_test(test_transfer_of_a_delta_reads_no_base),
+        cmocka_unit_test(test_transfer_leaves_unnoticed_damage_to_the_healing),
+        cmocka_unit_test(test_transfer_after_a_lost_base_sends_everything),
+        cmocka_unit_test(test_transfer_from_a_dead_leader_waits_for_nothing),
         cmocka_unit_test(test_transfer_from_a_frozen_leader_starts_again),
         cmocka_unit_test(
             test_transfer_from_a_frozen_leader_ends_despite_offers),
