@@ -3,9 +3,10 @@
  * directive that is OF_NODE is applied by a node, and ignored by a gateway. */
 #include "dropin/directives.h"
 
+#include <fnmatch.h>
 #include <stdio.h>
-#include <string.h>
 
+#include "cli/verb/suggest.h"
 #include "util/value.h"
 
 #define ROW(names_, effect_, form_, ...)                                       \
@@ -21,8 +22,10 @@
 #define REFUSED(names, unless, remedy)                                         \
     ROW(names, REFUSED, WORDS, .values = (unless), .text = (remedy))
 #define USERS                                                                  \
-    "remove it, set requirepass, and create users once with ACL SETUSER; "     \
-    "they are stored with the data"
+    "set requirepass, or the server is open; then remove this, and create "    \
+    "users once with ACL SETUSER"
+
+enum { NAME_BYTES = 64 };
 
 const struct directive directives[] = {
     ROW("bind", APPLIED, WORDS, .max = 0),
@@ -50,19 +53,21 @@ const struct directive directives[] = {
     REFUSED("user", NULL, USERS),
     REFUSED("aclfile", "", USERS),
     REFUSED("rename-command", NULL,
-            "remove it, and give clients a user without that command: ACL "
-            "SETUSER app on >PASSWORD ~* &* +@all -COMMAND"),
-    REFUSED("replicaof", "no one",
+            "remove it, set requirepass, and give clients a user without that "
+            "command: ACL SETUSER app on >PASSWORD ~* &* +@all -COMMAND"),
+    REFUSED("replicaof slaveof", "no one",
             "remove it; for replicas, set CONCORDKV_ENDPOINTS to a cluster"),
     REFUSED("cluster-enabled", "no",
             "remove it; for failover, set CONCORDKV_ENDPOINTS to a cluster"),
     REFUSED("sentinel", NULL,
             "remove this service; for failover, set CONCORDKV_ENDPOINTS of the "
             "master's service to a cluster"),
-    REFUSED("min-replicas-to-write", "0",
+    REFUSED("min-replicas-to-write min-slaves-to-write", "0",
             "remove it; with CONCORDKV_ENDPOINTS, a majority of the cluster "
             "has every write"),
     REFUSED("loadmodule", NULL, "remove it, if no client needs the module"),
+    REFUSED("preload-file", "",
+            "remove it, and give an RDB file to 'redis-server --restore'"),
     REFUSED("unixsocketgroup", "",
             "remove it, and give the socket's directory that group and the "
             "set-group-ID bit"),
@@ -82,108 +87,57 @@ const struct directive directives[] = {
                   "allkeys-random|volatile-lru|volatile-lfu|volatile-lrm|"
                   "volatile-random|volatile-ttl",
         .text = "no key is evicted"),
-    IGNORED("save appendfsync no-appendfsync-on-rewrite rdbcompression "
-            "rdbchecksum stop-writes-on-bgsave-error rdb-del-sync-files "
-            "rdb-save-incremental-fsync rdb-version-check "
-            "auto-aof-rewrite-percentage auto-aof-rewrite-min-size "
-            "aof-use-rdb-preamble aof-timestamp-enabled aof-disable-auto-gc "
-            "aof-rewrite-incremental-fsync shutdown-on-sigint "
-            "shutdown-on-sigterm shutdown-timeout sanitize-dump-payload",
-            "the log and snapshots are always on"),
-    IGNORED("daemonize supervised pidfile logfile syslog-enabled syslog-ident "
-            "syslog-facility log-format log-timestamp-format always-show-logo "
-            "set-proc-title proc-title-template crash-log-enabled "
-            "crash-memcheck-enabled hide-user-data-from-log ignore-warnings",
-            "the server stays in the foreground and logs to stderr"),
-    IGNORED("databases", "there are always 16"),
-    IGNORED("enable-debug-command enable-module-command "
-            "enable-protected-configs acl-pubsub-default acllog-max-len "
-            "extended-redis-compatibility locale-collate",
+    IGNORED("save appendfsync", "the log and snapshots are always on"),
+
+    /* These names seem to concern access, but ignoring them admits nobody. */
+    IGNORED("masterauth masteruser primaryauth primaryuser bind-source-addr "
+            "replica-announce-port slave-announce-port cluster-port "
+            "cluster-announce-port cluster-announce-bus-port "
+            "cluster-announce-tls-port tls-replication tls-cluster "
+            "tls-client-cert-file tls-client-key-file tls-client-key-file-pass",
+            "the replication of Redis is not used"),
+    IGNORED("enable-protected-configs acl-pubsub-default acllog-max-len "
+            "hide-user-data-from-log lazyfree-lazy-user-del "
+            "lazyfree-lazy-user-flush socket-mark-id "
+            "max-new-tls-connections-per-cycle tls-dh-params-file "
+            "tls-prefer-server-ciphers tls-session-caching "
+            "tls-session-cache-size tls-session-cache-timeout",
             "the behavior is fixed"),
-    IGNORED("slowlog-log-slower-than slowlog-max-len busy-reply-threshold "
-            "lua-time-limit proto-max-bulk-len client-output-buffer-limit "
-            "client-query-buffer-limit maxmemory-clients",
-            "nodes have their own limits, which variables set"),
-    IGNORED(
-        "masterauth masteruser primaryauth primaryuser replica-priority "
-        "replica-read-only replica-serve-stale-data replica-lazy-flush "
-        "replica-announce-ip replica-announce-port replica-announced "
-        "replica-ignore-maxmemory replica-ignore-disk-write-errors "
-        "replica-full-sync-buffer-limit min-replicas-max-lag repl-timeout "
-        "repl-diskless-sync repl-diskless-sync-delay repl-diskless-load "
-        "repl-diskless-sync-max-replicas repl-disable-tcp-nodelay "
-        "repl-backlog-size repl-backlog-ttl repl-ping-replica-period "
-        "dual-channel-replication-enabled propagation-error-behavior "
-        "bind-source-addr availability-zone tls-replication tls-cluster "
-        "tls-client-cert-file tls-client-key-file tls-client-key-file-pass "
-        "cluster-config-file cluster-node-timeout cluster-port "
-        "cluster-require-full-coverage cluster-migration-barrier "
-        "cluster-replica-no-failover cluster-replica-validity-factor "
-        "cluster-allow-reads-when-down cluster-allow-replica-migration "
-        "cluster-allow-pubsubshard-when-down cluster-link-sendbuf-limit "
-        "cluster-announce-ip cluster-announce-port cluster-announce-bus-port "
-        "cluster-announce-tls-port cluster-announce-hostname "
-        "cluster-announce-human-nodename cluster-announce-client-ipv4 "
-        "cluster-announce-client-ipv6 cluster-preferred-endpoint-type "
-        "cluster-blacklist-ttl cluster-slot-stats-enabled",
-        "the replication of Redis is not used"),
-    IGNORED(
-        "tcp-backlog tcp-keepalive socket-mark-id hz dynamic-hz io-threads "
-        "io-threads-do-reads events-per-io-thread prefetch-batch-max-size "
-        "max-new-connections-per-cycle max-new-tls-connections-per-cycle "
-        "server-cpulist bio-cpulist aof-rewrite-cpulist bgsave-cpulist "
-        "oom-score-adj oom-score-adj-values disable-thp jemalloc-bg-thread "
-        "activerehashing activedefrag active-defrag-ignore-bytes "
-        "active-defrag-threshold-lower active-defrag-threshold-upper "
-        "active-defrag-cycle-min active-defrag-cycle-max "
-        "active-defrag-cycle-us active-defrag-max-scan-fields "
-        "active-expire-effort maxmemory-samples maxmemory-eviction-tenacity "
-        "lfu-log-factor lfu-decay-time lazyfree-lazy-eviction "
-        "lazyfree-lazy-expire lazyfree-lazy-server-del lazyfree-lazy-user-del "
-        "lazyfree-lazy-user-flush hash-max-listpack-entries "
-        "hash-max-listpack-value list-max-listpack-size list-compress-depth "
-        "list-max-listpack-entries list-max-listpack-value "
-        "set-max-intset-entries set-max-listpack-entries "
-        "set-max-listpack-value zset-max-listpack-entries "
-        "zset-max-listpack-value hll-sparse-max-bytes stream-node-max-bytes "
-        "stream-node-max-entries tracking-table-max-keys "
-        "lua-replicate-commands latency-monitor-threshold latency-tracking "
-        "latency-tracking-info-percentiles commandlog-execution-slower-than "
-        "commandlog-slow-execution-max-len commandlog-request-larger-than "
-        "commandlog-large-request-max-len commandlog-reply-larger-than "
-        "commandlog-large-reply-max-len tls-dh-params-file "
-        "tls-prefer-server-ciphers tls-session-caching tls-session-cache-size "
-        "tls-session-cache-timeout",
-        "it tunes the internals of Redis"),
+
+    /* The last row takes all other names. */
+    ROW("", UNKNOWN, WORDS, .text = "ConcordKV has no such settings"),
     {0},
 };
 
+/* Passwords, users, TLS, addresses and protection. One slip in requirepass
+ * leaves either "requir" or "pass". */
+static bool concerns_access(const char *name)
+{
+    return fnmatch("@(requir*|rename*|?(*-)port*|*@(pass|secret|auth|user|acl|"
+                   "tls|ssl|cert|bind|addr|listen|socket|protect)*)",
+                   name, FNM_EXTMATCH) == 0;
+}
+
 const struct directive *directives_find(const char *name)
 {
-    static const char *const former[][2] = {
-        {"slave", "replica"}, {"ziplist", "listpack"}, {"_", "-"}};
-    char current[64];
+    const struct directive *d = directives;
+    bool is_of_access = concerns_access(name);
 
-    for (size_t i = 0; i < sizeof former / sizeof *former; i++) {
-        const char *at = strstr(name, former[i][0]);
-
-        if (at != NULL && (i < 2 || strstr(name, "cpulist") != NULL)) {
-            int size =
-                snprintf(current, sizeof current, "%.*s%s%s", (int)(at - name),
-                         name, former[i][1], at + strlen(former[i][0]));
-
-            return (size_t)size < sizeof current ? directives_find(current)
-                                                 : NULL;
-        }
-    }
-    for (const struct directive *d = directives; d->names != NULL; d++) {
+    for (; d->effect != DIRECTIVE_UNKNOWN; d++) {
         struct bytes rest = bytes_of(d->names), item;
 
         while (value_next(&rest, ' ', &item)) {
+            char known[NAME_BYTES];
+
             if (bytes_is(item, name)) {
                 return d;
             }
+            /* A slip can hide a short word, as in "bnid". */
+            (void)snprintf(known, sizeof known, "%.*s", (int)item.size,
+                           (const char *)item.data);
+            is_of_access |=
+                suggest_distance(name, known) == 1 && concerns_access(known);
         }
     }
-    return NULL;
+    return is_of_access ? NULL : d;
 }

@@ -1,5 +1,5 @@
-/* The table of all configuration directives of Redis and Valkey, and what
- * concordkv-dropin does with each. */
+/* What concordkv-dropin does with each configuration directive of Redis and
+ * Valkey, also with those of later releases. */
 #ifndef DROPIN_DIRECTIVES_H
 #define DROPIN_DIRECTIVES_H
 
@@ -10,6 +10,7 @@ enum directive_effect {
     DIRECTIVE_APPLIED,
     DIRECTIVE_OF_NODE, /* applied by a node, ignored by a gateway */
     DIRECTIVE_IGNORED,
+    DIRECTIVE_UNKNOWN, /* ignored with a warning */
     DIRECTIVE_REFUSED,
     DIRECTIVE_REFUSED_WITH_TLS
 };
@@ -37,7 +38,7 @@ struct directive {
 /* Ends with a row without names. */
 extern const struct directive directives[];
 
-/* NULL: neither Redis nor Valkey has this name. */
+/* NULL: the name is unknown, and concerns access. */
 const struct directive *directives_find(const char *name);
 
 #endif

@@ -102,21 +102,29 @@ static int refuse(const char *name, const struct directive *d,
     return err_set(info, ERR_INVALID, "%s is not supported: %s", name, d->text);
 }
 
-/* Quote only what can be a name: a word alone, or after '=', may be a
- * password. */
-static int refuse_unknown(const char *word, size_t n_words,
-                          struct err_info *info)
+/* Refuse what is not a name with a value. Quote only what can be a name: a word
+ * alone, or after '=', may be a password. */
+static int check_name(const char *word, size_t n_words,
+                      const struct directive *d, struct err_info *info)
 {
     size_t size = strspn(word, "abcdefghijklmnopqrstuvwxyz0123456789-_.");
     bool is_named = size > 0 && (n_words > 1 || word[size] == '=');
 
-    return err_set(info, ERR_INVALID, "%.*s%s is not a directive of Redis; %s",
-                   is_named ? (int)size : 0, word,
-                   !is_named            ? "a word"
-                   : word[size] != '\0' ? "..."
-                                        : "",
-                   word[size] != '\0' ? "write its name, a space and the value"
-                                      : "correct or remove it");
+    if (d != NULL && d->effect != DIRECTIVE_UNKNOWN) {
+        return 0;
+    }
+    if (!is_named || word[size] != '\0') {
+        return err_set(info, ERR_INVALID,
+                       "%.*s%s is not a directive of Redis; write its name, a "
+                       "space and the value",
+                       is_named ? (int)size : 0, word,
+                       is_named ? "..." : "a word");
+    }
+    return d != NULL ? 0
+                     : err_set(info, ERR_INVALID,
+                               "%.64s is unknown, and may restrict access: "
+                               "correct or remove it",
+                               word);
 }
 
 static void hash_password(const char *password, char out[65])
@@ -186,8 +194,13 @@ int settings_add(void *settings, size_t n_words, char **words,
     FILE *out;
     int rc;
 
-    if (d == NULL || i == SETTINGS_MAX) {
-        return refuse_unknown(words[0], n_words, info);
+    if (check_name(words[0], n_words, d, info) != 0) {
+        return ERR_INVALID;
+    }
+    if (i == SETTINGS_MAX) {
+        return err_set(info, ERR_INVALID,
+                       "more than %d directives: remove those that tune Redis",
+                       SETTINGS_MAX);
     }
     if (strcmp(words[0], "user") == 0 && take_default_user(s, n_words, words)) {
         return 0;
@@ -312,7 +325,8 @@ int settings_export(const struct settings *s, bool is_gateway,
 void settings_log_ignored(const struct settings *s, bool is_gateway)
 {
     for (const struct directive *d = directives; d->names != NULL; d++) {
-        bool is_ignored = d->effect == DIRECTIVE_IGNORED ||
+        bool is_unknown = d->effect == DIRECTIVE_UNKNOWN;
+        bool is_ignored = is_unknown || d->effect == DIRECTIVE_IGNORED ||
                           (d->effect == DIRECTIVE_OF_NODE && is_gateway);
         char names[2 * LOG_NAMES_MAX];
         int used = 0;
@@ -329,7 +343,7 @@ void settings_log_ignored(const struct settings *s, bool is_gateway)
                 used += sprintf(names + used, ",%.64s", s->given[i].name);
             }
             if (used > (i + 1 < s->n_given ? LOG_NAMES_MAX : 0)) {
-                server_log_event(EVENT_INFO,
+                server_log_event(is_unknown ? EVENT_WARN : EVENT_INFO,
                                  "settings_ignored names=%s why=\"%s\"",
                                  names + 1, d->text);
                 used = 0;

@@ -9,7 +9,7 @@
 
 #include "util/err.h"
 
-enum { SETTINGS_MAX = 320 };
+enum { SETTINGS_MAX = 1024 };
 
 /* Begin with zeroes. */
 struct settings {

@@ -12,7 +12,7 @@ import tempfile
 import unittest
 from pathlib import Path
 
-from testbed import HOST, WAIT_S, Cluster, Connection, Node, encode, take_programs, until
+from testbed import HOST, WAIT_S, Cluster, Connection, Node, Refusal, encode, take_programs, until
 
 CTL, PROGRAM = take_programs()
 LAUNCHER = Path(PROGRAM).with_name('concordkv-dropin')
@@ -96,6 +96,29 @@ class Launcher(unittest.TestCase):
                              ['200000000', '900000', '50'])
         self.assertTrue((self.dir / 'data/concordkv').is_dir())
         self.assertRaises(ConnectionRefusedError, self.tcp, '127.0.0.2')
+
+    def test_directive_of_a_later_release_is_a_warning(self):
+        names = 'array-slice-size', 'import-mode', 'cluster-require-quorum', 'hz', 'search.timeout'
+        (self.dir / 'a.conf').write_text(''.join(f'{name} {SECRET}\n' for name in names))
+        self.start(f'a.conf --port {{port}} --requirepass {SECRET} --lazyfree-lazy-user-del no')
+        self.expect_password(SECRET)
+        self.assertRegex(self.server.logged(), f'warn .*settings_ignored names={",".join(names)} ')
+        self.assertNotIn(SECRET, self.server.logged())
+
+    def test_advice_for_users_leaves_no_server_open(self):
+        for line in '--aclfile f', '--user default off', '--rename-command FLUSHALL x':
+            done = subprocess.run([LAUNCHER, *line.split()], cwd=self.dir, text=True,
+                                  capture_output=True, timeout=WAIT_S)
+            self.assertRegex(done.stderr, 'set requirepass.*ACL SETUSER')
+        user = 'ACL', 'SETUSER', 'shop', 'on', '>other'
+        server = self.start('--port {port}')
+        with self.assertRaisesRegex(Refusal, 'start each node with --password-file$'):
+            server.call(*user)
+        server.stop()
+        (self.dir / 'password').write_text(SECRET)
+        self.start('--port {port} --password-file password')
+        self.assertEqual(ask(self.tcp(), ['PING'], ['AUTH', SECRET], user),
+                         ['-NOAUTH', '+OK', '+OK'])
 
     def check_listeners(self):
         def unix():
@@ -194,13 +217,17 @@ class Launcher(unittest.TestCase):
         tls = '--port 0 --tls-port 1 --tls-cert-file c --tls-key-file k'
         files = {'loop': 'include loop', 'quote': f'\nrequirepass "{SECRET}', 'word': SECRET,
                  'wide': 'p\0o\0', 'zero': r'requirepass "\x00"', 'long': 'save' + ' 1' * 256,
-                 'lines': r'requirepass "a\nb"'}
+                 'lines': r'requirepass "a\nb"',
+                 'many': ''.join(f'tuning-{i} 1\n' for i in range(1025))}
         for name, text in files.items():
             (self.dir / name).write_text(text)
         cases = {
             '--requirepass': 'requirepass needs a value', '--requirepass --port 1': 'exactly one',
             f'--requirepass={SECRET}': 'requirepass... is not',
-            f'--requirepas {SECRET}': 'requirepas is',
+            **{f'--{name} {SECRET}': f'{name} is unknown' for name in (
+                'requirepas', 'requirpass', 'bnid', 'usr', 'tls-groups', 'rdma-port',
+                'protected_mode', 'allowed-addresses', 'rename-commands', 'acl-file')},
+            '--preload-file rdb:f': '--restore', 'many': 'more than 1024 directives',
             f'--user default on >{SECRET}': 'ACL SETUSER', '--aclfile f': 'aclfile is not',
             f'--rename-command CONFIG {SECRET}': 'rename-command is', '--slaveof a 1': 'slaveof is',
             '--cluster-enabled yes': 'CONCORDKV_ENDPOINTS', '--loadmodule m': 'loadmodule is',
