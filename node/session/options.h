@@ -54,7 +54,8 @@ struct service_options {
     struct sentinel_port sentinel[2];
     enum face face; /* the kind of server that the client ports appear to be */
     bool protected_mode; /* without a password, accept only loopback clients */
-    bool users_need_password; /* see node/client/access/access.h */
+    bool users_need_password;   /* see node/client/access/access.h */
+    bool has_certificate_login; /* a client certificate can log a user in */
     /* With an empty directory, the node's settings would found a cluster of
      * one. Such a node must stay the only member (node/daemon/alone.h). */
     bool founds_alone;

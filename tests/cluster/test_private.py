@@ -64,6 +64,37 @@ class Private(unittest.TestCase):
         self.assertEqual(node.inline('AUTH secret', 'ACL SETUSER dev >new', 'AUTH dev new'),
                          '+OK\r\n' * 3)
 
+    def test_user_who_could_not_log_in_is_rejected_but_restored(self):
+        old = self.cluster('--users-need-password', 'no')
+        old.nodes[0].inline('ACL SETUSER dev on nopass', 'SET k v')
+        old.ctl('backup', self.dir / 'backup')
+        for words in (), ('--client', 'a'):
+            subprocess.run([CERTIFICATES, self.dir, *words], check=True, capture_output=True)
+        (self.dir / 'password').write_text('secret')
+        login = '--password-file', self.dir / 'password'
+        cluster = self.enterContext(Cluster(CTL, PROGRAM, 1, *login, kind=PlainNode))
+        cluster.ctl.words += login
+        cluster.start().ctl('restore --online', self.dir / 'backup')
+        node = cluster.nodes[0]
+        for server in node, Gateway(cluster):
+            for rules in 'on nopass ~* +@all', 'NOPASS', 'reset >pw nopass on':
+                self.assertIn('nopass cannot log in',
+                              server.inline('AUTH secret', f'ACL SETUSER new {rules}'))
+        self.assertEqual(cluster.ctl('exec ACL USERS').split(), ['default', 'dev'])
+        for rules in 'dev -@all', 'new on nopass >pw', 'new nopass off', 'new reset nopass':
+            self.assertEqual(node.inline('AUTH secret', f'ACL SETUSER {rules}'), '+OK\r\n' * 2)
+
+        tls = ('--tls-cert-file', self.dir / 'node.crt', '--tls-key-file', self.dir / 'node.key',
+               '--tls-client-ca-file', self.dir / 'ca.crt')
+        cluster.ctl.words += ('--cacert', self.dir / 'ca.crt', '--cert', self.dir / 'client-a.crt',
+                              '--key', self.dir / 'client-a.key')
+        for choice, code in ('no', 3), ('yes', 0):
+            node.stop()
+            node.start(*tls, '--tls-client-login', choice)
+            cluster.ctl('wait-healthy')
+            done = cluster.ctl.finish(cluster.ctl.start('exec ACL SETUSER new on nopass'), code)
+            self.assertIn('nopass' if code else 'OK', done.stdout + done.stderr)
+
     def test_certificates_close_an_open_folder_but_no_shared_one(self):
         secrets = self.dir / 'secrets'
         secrets.mkdir()

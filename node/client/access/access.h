@@ -6,7 +6,8 @@
  *
  * With users_need_password, a node without a password creates users only for a
  * restore, because they would stay after a password is set. A node with a
- * password accepts a user with `nopass` only by a certificate.
+ * password accepts a user with `nopass` only by a certificate, so without such
+ * logins it creates that user only for a restore too.
  *
  * A login as such a user passes the read barrier: it sees every acknowledged
  * change. A command is checked when it arrives, on the node of its client, also

@@ -151,6 +151,51 @@ static void propose(struct session *session, uint32_t argc,
                              REQUEST_WRITE, NULL, argc, argv);
 }
 
+static bool is_restoring(const struct core *s)
+{
+    return s->replica != NULL &&
+           store_source(machine_store(s->machine)) == STORE_SOURCE_RESTORING;
+}
+
+/* Whether the rules leave a user with nopass, and do not turn it off. */
+static bool ends_with_nopass(struct bytes rules)
+{
+    bool has_nopass = false, is_off = false;
+    struct bytes rule;
+    while (user_next_rule(&rules, &rule)) {
+        bool is_reset = bytes_is(rule, "reset");
+        if (is_reset || bytes_is(rule, "resetpass") ||
+            user_rule_kind(rule) == USER_PASSWORDS) {
+            has_nopass = bytes_is(rule, "nopass");
+        }
+        if (is_reset || bytes_is(rule, "off") || bytes_is(rule, "on")) {
+            is_off = !bytes_is(rule, "on");
+        }
+    }
+    return has_nopass && !is_off;
+}
+
+/* This depends on the options of the node, so it is decided before the rules
+ * are logged. A restore keeps every user. */
+static bool check_login(const struct core *s, struct bytes rules,
+                        struct buffer *reply)
+{
+    if (!s->options.users_need_password || is_restoring(s)) {
+        return true;
+    }
+    if (!s->clients->access.has_password) {
+        resp_error(reply, "ERR users are stored, so creating one needs a "
+                          "password; start each node with --password-file");
+        return false;
+    }
+    if (!s->options.has_certificate_login && ends_with_nopass(rules)) {
+        resp_error(reply, "ERR a user with nopass cannot log in, because this "
+                          "node has a password; write >PASSWORD instead");
+        return false;
+    }
+    return true;
+}
+
 /* Returns false after writing an error reply, as does delete_users. */
 static bool set_user(struct session *session, uint32_t argc,
                      const struct bytes *argv, struct buffer *reply)
@@ -172,6 +217,7 @@ static bool set_user(struct session *session, uint32_t argc,
         }
     }
     text = buffer_bytes(&rules);
+    valid = valid && check_login(session->core, text, reply);
     while (valid && user_next_rule(&text, &rule)) {
         if (rule.size > 0) {
             logged[n++] = rule;
@@ -389,23 +435,12 @@ static void help(struct buffer *reply)
 
 /* ---- requests ---- */
 
-static bool may_set_users(const struct core *s)
-{
-    return !s->options.users_need_password || s->clients->access.has_password ||
-           (s->replica != NULL &&
-            store_source(machine_store(s->machine)) == STORE_SOURCE_RESTORING);
-}
-
 static void acl_submit(struct session *session, const struct command *command,
                        uint32_t argc, const struct bytes *argv)
 {
     struct buffer *reply = &session->core->scratch;
     bool queued = true;
-    if (command_is(argv[1], "SETUSER") && !may_set_users(session->core)) {
-        resp_error(reply, "ERR users are stored, so creating one needs a "
-                          "password; set requirepass or --password-file");
-        queued = false;
-    } else if (command_is(argv[1], "SETUSER")) {
+    if (command_is(argv[1], "SETUSER")) {
         queued = set_user(session, argc, argv, reply);
     } else if (command_is(argv[1], "DELUSER")) {
         queued = delete_users(session, argc, argv, reply);

@@ -208,6 +208,7 @@ static void test_access_user_without_password_needs_certificate(void **state)
 {
     struct node *n = open_secured(state, 1);
     service_core(n->service)->options.users_need_password = true;
+    service_core(n->service)->options.has_certificate_login = true;
     run(n->a, "ACL SETUSER app on nopass +@all", OK);
     run(n->b, "AUTH app any", WRONGPASS);
     present(n, "app");
