@@ -160,7 +160,7 @@ static void bgsave_begin(struct request *r)
         request_error(r, "ERR syntax error");
     } else if (r->core->options.saver == NULL) {
         request_error(r, "ERR this node has no RDB file; use 'concordctl "
-                         "backup' or 'concordctl export dump.rdb'");
+                         "backup' or 'concordctl export backup.rdb'");
     } else {
         access_audit(r->session, r->argc, r->argv);
         request_await_read_barrier(r);

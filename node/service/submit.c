@@ -211,7 +211,7 @@ static bool refuse_save(struct session *session, const struct command *command)
         }
     }
     resp_error(&s->scratch, "ERR a gateway writes no RDB file; use 'concordctl "
-                            "backup' or 'concordctl export dump.rdb'");
+                            "backup' or 'concordctl export backup.rdb'");
     return true;
 }
 
