@@ -16,7 +16,7 @@
 
 #define TEN_YEARS_MS "315360000000"
 
-enum { REPLY_BYTES_MAX = 16384, COMMAND_WORDS_MAX = 4 };
+enum { COMMAND_WORDS_MAX = 4 };
 
 /* A command for one endpoint. */
 struct call {
@@ -55,7 +55,7 @@ static int prepare(void *ctx)
 static const char *ask(const struct cluster_pause *p, size_t i,
                        const char *const *command)
 {
-    static char reply[REPLY_BYTES_MAX];
+    static char *reply;
     const char *words[3 + CLUSTER_PAUSE_OPTIONS_MAX + COMMAND_WORDS_MAX + 1] = {
         "concordctl", "exec", "--direct"};
     struct call call = {&p->endpoints.items[i], &p->login,
@@ -66,10 +66,14 @@ static const char *ask(const struct cluster_pause *p, size_t i,
         assert(j < COMMAND_WORDS_MAX);
         words[3 + p->n_options + j] = command[j];
     }
-    memset(reply, 0, sizeof reply);
-    bool has_reply = call.output >= 0 &&
-                     child_run(words, prepare, &call) == 0 &&
-                     pread(call.output, reply, sizeof reply - 1, 0) >= 0;
+    off_t size = call.output >= 0 && child_run(words, prepare, &call) == 0
+                     ? lseek(call.output, 0, SEEK_END)
+                     : -1;
+
+    free(reply);
+    reply = size >= 0 ? calloc(1, (size_t)size + 1) : NULL;
+    bool has_reply =
+        reply != NULL && pread(call.output, reply, (size_t)size, 0) == size;
 
     close(call.output);
     return has_reply ? reply : NULL;
@@ -110,11 +114,12 @@ static int ask_endpoint(const struct cluster_pause *p, size_t i,
 
     (void)endpoint_format(address, &p->endpoints.items[i]);
     if (reply == NULL) {
-        return err_set(info, ERR_IO,
-                       "cannot ask %s: correct the cause above; if the node is "
-                       "lost, remove it with 'concordctl member remove', and "
-                       "name only the others in " GROWTH_ENDPOINTS,
-                       address);
+        return err_set(
+            info, ERR_IO,
+            "cannot ask %s: correct the cause above; if the node is "
+            "lost, run 'concordctl member remove ID' on another node, and "
+            "name only the others in " GROWTH_ENDPOINTS,
+            address);
     }
     info_parse(&node, reply);
     members_parse(&s->members[i], reply, true);
@@ -163,7 +168,8 @@ static int check_members(const struct members *members, const struct survey *s,
             return err_set(info, ERR_INVALID,
                            "node %" PRIu64 " could accept writes during the "
                            "export: add it to " GROWTH_ENDPOINTS "; if it is "
-                           "lost, run 'concordctl member remove %" PRIu64 "'",
+                           "lost, run 'concordctl member remove %" PRIu64
+                           "' on another node",
                            id, id);
         }
     }
@@ -184,6 +190,35 @@ static int take_survey(const struct cluster_pause *p, struct survey *s,
         rc = check_members(&s->members[i], s, n, info);
     }
     return rc;
+}
+
+/* The service's own gateway has stopped, so any other serves an application
+ * that stays. Only the node of a link knows at once that the link has ended. */
+static int check_gateways(const struct cluster_pause *p, size_t i,
+                          uint64_t node_id, struct err_info *info)
+{
+    static const char *const command[] = {"CONCORDKV", "GATEWAY", "LIST", NULL};
+    const char *at = ask(p, i, command);
+    char address[96], own[32], rest[sizeof own];
+
+    if (at == NULL) {
+        return err_set(info, ERR_IO,
+                       "cannot list the gateways of the cluster: correct the "
+                       "cause above, and repeat the command");
+    }
+    (void)snprintf(own, sizeof own, "node_id=%" PRIu64, node_id);
+    while ((at = strstr(at, " state=connected address=")) != NULL) {
+        at += strlen(" state=connected ");
+        if (sscanf(at, "%95s %31s", address, rest) == 2 &&
+            strcmp(rest, own) == 0) {
+            return err_set(info, ERR_INVALID,
+                           "the gateway at %s has clients, whose writes would "
+                           "stop too: stop that gateway; to keep the cluster "
+                           "in use, see 'Return to Redis' in docs/MIGRATION.md",
+                           address + strlen("address="));
+        }
+    }
+    return 0;
 }
 
 int cluster_pause_init(struct cluster_pause *p, struct err_info *info)
@@ -212,6 +247,9 @@ int cluster_pause_begin(struct cluster_pause *p, struct err_info *info)
     static struct survey s;
     int rc = take_survey(p, &s, info);
 
+    for (size_t i = 0; rc == 0 && i < p->endpoints.n_items; i++) {
+        rc = check_gateways(p, i, s.selves[i]->id, info);
+    }
     if (rc != 0) {
         return rc;
     }

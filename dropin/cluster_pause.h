@@ -25,8 +25,9 @@ struct cluster_pause {
  * ERR_TOOBIG. */
 int cluster_pause_init(struct cluster_pause *p, struct err_info *info);
 /* Pause the writes of every endpoint, and disconnect its clients.
- * Errors: ERR_INVALID the endpoints are not all members of one cluster;
- * ERR_IO an endpoint has not confirmed the pause. */
+ * Errors: ERR_INVALID the endpoints are not all members of one cluster, or a
+ * gateway that has served a client is connected; ERR_IO an endpoint has not
+ * confirmed the pause. */
 int cluster_pause_begin(struct cluster_pause *p, struct err_info *info);
 /* Check that every member is still paused. Errors: as above. */
 int cluster_pause_check(const struct cluster_pause *p, struct err_info *info);

@@ -197,13 +197,16 @@ static int start_first(const struct takeover *t, struct volume *v,
                          v->dir, name);
 }
 
-static int refuse_put_back(const struct volume *v, struct err_info *info)
+static int refuse_put_back(const struct volume *v, bool is_gateway,
+                           struct err_info *info)
 {
     return err_set(info, ERR_EXISTS,
                    "%s was put into a volume that has other data: to serve "
-                   "that file, run 'redis-server --restore %s --dir %s'; to "
+                   "that file, %srun 'redis-server --restore %s --dir %s'; to "
                    "keep the current data, rename the file",
-                   v->rdb.path, v->rdb.path, v->dir);
+                   v->rdb.path,
+                   is_gateway ? "remove any CONCORDKV_ENDPOINTS and " : "",
+                   v->rdb.path, v->dir);
 }
 
 /* Whether --to-redis has written the RDB file, and has left no record of it. */
@@ -232,7 +235,7 @@ static int start_again(const struct volume *v, struct err_info *info)
     enum volume_origin origin =
         source_has_data(&v->rdb) ? volume_rdb_origin(v) : ORIGIN_NODE;
     if (origin == ORIGIN_USER || v->rdb.state == SOURCE_NEW) {
-        return refuse_put_back(v, info);
+        return refuse_put_back(v, false, info);
     }
     if (origin == ORIGIN_UNKNOWN && v->rdb.state == SOURCE_IMPORTED) {
         adopt_rdb(v, v->node, RDB_KNOWN_IMPORTED);
@@ -261,7 +264,7 @@ static int start_gateway(const struct volume *v, struct err_info *info)
     if (s->state != SOURCE_NEW && source_has_data(&v->rdb) &&
         !volume_has(v->returned) && volume_load_names(v->dir, &last) &&
         last.is_retired) {
-        return refuse_put_back(v, info);
+        return refuse_put_back(v, true, info);
     }
     return s->state != SOURCE_NEW
                ? 0

@@ -12,7 +12,7 @@ import tempfile
 import unittest
 from pathlib import Path
 
-from testbed import (WAIT_S, Cluster, Connection, Ctl, Node, Redis, Refusal, encode,
+from testbed import (WAIT_S, Cluster, Connection, Ctl, Gateway, Node, Redis, Refusal, encode,
                      take_programs, until)
 
 CTL, PROGRAM = take_programs()
@@ -491,6 +491,23 @@ class Takeover(unittest.TestCase):
         Ctl(CTL, env={'CONCORDCTL_VOLUME': str(self.dir)})(advice)
         until(lambda: others[0].call('LLEN', 'jobs') == 4, 'the advice ends the pause')
 
+    def test_cluster_with_another_application_is_not_paused(self):
+        cluster = self.enterContext(Cluster(CTL, PROGRAM, 3)).start()
+        self.env['CONCORDKV_ENDPOINTS'] = cluster.endpoints()
+        Gateway(cluster)  # it never has a client
+        for request in ('GET', 'order'), ('SET', 'order', 'paid'):
+            self.jobs()
+            self.node.call('RPUSH', 'jobs', 'a')
+            other = Gateway(cluster)
+            other.call(*request)
+            self.node.kill()
+            self.assertIn('stop that gateway', self.to_redis(code=1))
+            self.assertEqual({node.info()['paused_actions'] for node in cluster.nodes}, {'none'})
+            self.assertFalse((self.dir / 'dump.rdb').exists())
+            other.stop()
+        self.to_redis()
+        self.assertEqual(self.jobs_in_redis(push='b'), ['a', 'a'])
+
     def begin_held_export(self):
         """Start --to-redis with a concordctl whose export waits for a line on stdin."""
         folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
@@ -661,6 +678,23 @@ class Takeover(unittest.TestCase):
         self.jobs(*AOF)
         (self.root / 'dump.rdb').rename(self.dir / 'dump.rdb')
         self.refused(PUT_BACK, *AOF)
+
+    def test_advice_for_a_file_in_the_volume_of_a_gateway_works(self):
+        self.jobs()
+        self.node.call('RPUSH', 'jobs', 'a')
+        self.node.call('SAVE')
+        self.node.stop()
+        shutil.rmtree(self.dir / 'concordkv')
+        rdb = (self.dir / 'dump.rdb').rename(self.root / 'dump.rdb')
+        self.env['CONCORDKV_ENDPOINTS'] = self.enterContext(
+            Cluster(CTL, PROGRAM, 1)).start().endpoints()
+        self.assertEqual(self.jobs(), [])
+        rdb.rename(self.dir / 'dump.rdb')
+        words = '--restore', str(self.dir / 'dump.rdb'), '--dir', str(self.dir)
+        self.refused(f"remove any CONCORDKV_ENDPOINTS and run 'redis-server {' '.join(words)}'")
+        del self.env['CONCORDKV_ENDPOINTS']
+        subprocess.run([DROPIN, *words], env=self.env, check=True, capture_output=True)
+        self.assertEqual(self.jobs(), ['a'])
 
     def test_second_server_does_not_get_the_data_of_the_first(self):
         queue, cache = ('--dbfilename', 'queue.rdb'), ('--dbfilename', 'cache.rdb')
