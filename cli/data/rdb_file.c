@@ -11,7 +11,13 @@
 
 enum {
     OP_RAM_IDLE = 107, /* of Redis Enterprise */
-    OP_KEY_META = 243, /* Valkey: a slot that is being imported */
+    /* Types count up from 0, and operations down from 255. */
+    OP_FIRST = 128,
+    OP_NO_EVICTION = 241,
+    OP_TEMPLATE = 242,
+    OP_KEY_META = 243,
+    OP_SLOT_IMPORT = 256 + 243, /* of Valkey */
+    /* Redis and Valkey share the operations from here on. */
     OP_SLOT = 244,
     OP_FUNCTION = 245,
     OP_OLD_FUNCTION = 246, /* of the release candidates of 7.0 */
@@ -26,8 +32,6 @@ enum {
 };
 
 enum {
-    REDIS_VERSION_MAX = 15,
-    VALKEY_VERSION_MAX = 81,
     END_BYTES = 1 + 8, /* RDB_OP_END and the checksum */
     SKIP_BYTES = 64 * 1024,
     END_MARK_BYTES = 40,
@@ -104,20 +108,29 @@ static bool skip_to_end(struct redis_input *in)
     return rest.size == END_BYTES && rest.data[0] == RDB_OP_END;
 }
 
+/* End the reading at an unknown type, or with key NULL at an unknown operation.
+ * Its size is unknown too. */
 static void skip_foreign(struct rdb_file *r, uint8_t type,
                          const struct rdb_key *key)
 {
     struct err_info *why = &r->skipped->unknown;
     uint64_t offset = r->in->offset;
     char shown[80];
-    err_set(
-        why, ERR_VERSION,
-        "cannot read key '%s' of database %" PRIu64
-        ", nor any key after it: type %u %s; save the file without such keys",
-        err_escape(shown, sizeof(shown), key->key.data, key->key.size), key->db,
-        type,
-        type == MODULE_1 ? "needs its module"
-                         : "is damaged or newer than this program");
+    if (key == NULL) {
+        err_set(why, ERR_VERSION,
+                "cannot read operation %u, nor any key after it: it is damaged "
+                "or newer than this program; ",
+                type);
+    } else {
+        err_set(why, ERR_VERSION,
+                "cannot read key '%s' of database %" PRIu64
+                ", nor any key after it: type %u is unknown; " SKIPPED_REMEDY
+                ", or ",
+                err_escape(shown, sizeof(shown), key->key.data, key->key.size),
+                key->db, type);
+    }
+    err_add(why, "copy from the running Redis with 'concordctl export "
+                 "--endpoints URL FILE'");
     if (!has_failed(r) && !(r->may_end_early && skip_to_end(r->in))) {
         r->in->offset = offset;
         redis_input_fail(r->in, why->message);
@@ -180,12 +193,17 @@ static bool take_operation(struct rdb_file *r, struct rdb_key *key)
     if (in->failed) {
         return false;
     }
-    switch (op) {
+    switch (r->is_valkey && op < OP_SLOT ? rdb_valkey_type(op) : op) {
+    case OP_SLOT_IMPORT:
+        redis_input_fail(in, "Valkey was importing a slot; save the file again "
+                             "after the migration");
+        break;
+    case OP_NO_EVICTION:
+        break;
+    case OP_TEMPLATE: /* the field names of hashes that have their own type */
+        rdb_reader_skip(&r->reader, "l(s)");
+        break;
     case OP_KEY_META:
-        if (r->is_valkey) {
-            redis_input_fail(in, "Valkey was importing a slot; save the file "
-                                 "again after the migration");
-        }
         rdb_reader_skip(&r->reader, "(4m)");
         break;
     case OP_OLD_FUNCTION: /* name, engine, an optional description, code */
@@ -229,7 +247,10 @@ static bool take_operation(struct rdb_file *r, struct rdb_key *key)
         r->at_end = true;
         break;
     default:
-        return take_key(r, op, key);
+        if (op < OP_FIRST) {
+            return take_key(r, op, key);
+        }
+        skip_foreign(r, op, NULL);
     }
     return false;
 }
@@ -254,7 +275,7 @@ bool rdb_file_is(struct bytes head)
     }
     return head.size == RDB_FILE_HEAD_BYTES ||
            head.data[RDB_FILE_HEAD_BYTES] == RDB_STRING ||
-           head.data[RDB_FILE_HEAD_BYTES] >= OP_KEY_META;
+           head.data[RDB_FILE_HEAD_BYTES] >= OP_NO_EVICTION;
 }
 
 void rdb_file_open(struct rdb_file *r, struct redis_input *in,
@@ -262,24 +283,17 @@ void rdb_file_open(struct rdb_file *r, struct redis_input *in,
 {
     const uint8_t *head = redis_input_take(in, RDB_FILE_HEAD_BYTES);
     int version = head != NULL ? version_of(head) : -1;
-    char text[120];
     *r = (struct rdb_file){.in = in,
                            .skipped = skipped,
-                           .reader = {.take = take_input, .ctx = in}};
-    if (version < 0) {
+                           .reader = {.take = take_input,
+                                      .ctx = in,
+                                      .reads_short_trailers = true}};
+    if (version < 1) {
         redis_input_fail(in, "not an RDB file");
         return;
     }
     r->version = (unsigned)version;
     r->is_valkey = *head == 'V';
-    int min = r->is_valkey ? RDB_VALKEY_VERSION : 1;
-    int max = r->is_valkey ? VALKEY_VERSION_MAX : REDIS_VERSION_MAX;
-    if (version < min || version > max) {
-        (void)snprintf(text, sizeof(text),
-                       "RDB version %d is not supported, only %d to %d",
-                       version, min, max);
-        redis_input_fail(in, text);
-    }
 }
 
 bool rdb_file_next(struct rdb_file *r, struct rdb_key *key)

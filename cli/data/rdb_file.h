@@ -1,11 +1,12 @@
-/* Reads the keys of an RDB file: versions 1 to 15 of Redis, and 80 and 81 of
- * Valkey.
+/* Reads the keys of an RDB file of Redis or Valkey.
  *
  * "REDIS" and a version of 4 digits, or "VALKEY" and 3; then operations, each a
  * byte: keys with an expiry, a type and a value, and facts about the file; then
  * the byte 0xff and the CRC-64 of everything before it, 0 if the writer has not
- * computed it. Values of modules are skipped without decoding them. A type
- * of unknown layout is an error, because its end cannot be found. */
+ * computed it. Values of modules are skipped without decoding them.
+ *
+ * Any version is read, because a new layout gets a new type or operation. An
+ * unknown one is an error, because its end cannot be found. */
 #ifndef CLI_DATA_RDB_FILE_H
 #define CLI_DATA_RDB_FILE_H
 

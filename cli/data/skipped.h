@@ -15,6 +15,9 @@
 
 enum { SKIPPED_NAMES_MAX = 64, SKIPPED_NAME_SIZE = 40 };
 #define SKIPPED_ANY_DB UINT64_MAX
+/* An AOF keeps the commands of a deleted key until it is rewritten. */
+#define SKIPPED_REMEDY                                                         \
+    "delete that data in Redis and save again (an AOF with BGREWRITEAOF)"
 
 struct skipped {
     uint64_t db; /* the database that is imported, or SKIPPED_ANY_DB */

@@ -73,9 +73,7 @@ static int check_losses(const struct options *o, const struct input *input,
         s->unknown.code != 0 ? &s->unknown : &s->first_loss;
     if (loss->code != 0 && (o->strict || !o->partial)) {
         *info = *loss;
-        err_add(info, s->unknown.code != 0
-                          ? ""
-                          : "; delete that data in Redis and save again");
+        err_add(info, s->unknown.code != 0 ? "" : "; " SKIPPED_REMEDY);
         err_add(info, o->strict ? ""
                       : s->unknown.code != 0
                           ? ", or import the keys before it with --partial"

@@ -277,7 +277,7 @@ static int begin_copy(struct link *l, const char *line)
 static int handshake(struct link *l)
 {
     static const char *words[] = {"REPLCONF", "capa", "eof", "capa", "psync2"};
-    static const char *version[] = {"REPLCONF", "version", "9.0.0"};
+    static const char *version[] = {"REPLCONF", "version", "255.0.0"};
     struct link_status *s = &l->own;
     char line[LINE_MAX_BYTES];
     struct origin_facts facts;
@@ -303,8 +303,8 @@ static int handshake(struct link *l)
         err_add(&s->info, origin_is_permanent(rc) ? WITHOUT_PSYNC : "");
         return rc;
     }
-    /* Without a version, Valkey aborts the copy at the first field that
-     * expires. Redis refuses this option. */
+    /* Valkey aborts the copy at a type that is newer than this version, without
+     * naming its key to the replica. Redis refuses this option. */
     rc = origin_probe(&l->conn, &(struct request){3, version, NULL}, &s->info);
     if (rc != 0) {
         return rc;

@@ -246,11 +246,16 @@ static uint64_t restored_bytes(struct bound *b, const struct command_effects *e,
                    : e->growth.bytes;
     }
     m.payload = byte_reader(payload.data + 1, payload.size - RDB_DUMP_TAIL - 1);
-    type = payload.data[payload.size - RDB_DUMP_TAIL] >= RDB_VALKEY_VERSION
-               ? rdb_valkey_type(payload.data[0])
-               : payload.data[0];
+    uint8_t version = payload.data[payload.size - RDB_DUMP_TAIL];
+    type = version >= RDB_VALKEY_VERSION ? rdb_valkey_type(payload.data[0])
+                                         : payload.data[0];
     reader.may_work = may_measure;
-    if (rdb_value_read(&value, type) != 0 || value.excess != NULL) {
+    int rv = rdb_value_read(&value, type);
+    /* Only a trial refuses a short trailer, which an unread part may have. */
+    b->needs_to_run |=
+        reader.has_short_trailer ||
+        (rv == ERR_STOPPED && version >= RDB_SHORT_TRAILER_VERSION);
+    if (rv != 0 || value.excess != NULL) {
         return bound_times(payload.size, DUMP_RATIO_MAX);
     }
     b->work += m.work;

@@ -19,12 +19,13 @@
 #include "util/byte.h"
 
 enum {
-    RDB_STRING = 0,          /* the type of a value */
-    RDB_LENGTH_MAX = 9,      /* bytes of a length */
-    RDB_NUMBER_MAX = 12,     /* bytes of an integer as text, with NUL */
-    RDB_LZF_RATIO_MAX = 88,  /* 3 bytes repeat 264 */
-    RDB_VERSION_MIN = 6,     /* the oldest that is written */
-    RDB_VALKEY_VERSION = 80, /* the first with the types of Valkey */
+    RDB_STRING = 0,                 /* the type of a value */
+    RDB_LENGTH_MAX = 9,             /* bytes of a length */
+    RDB_NUMBER_MAX = 12,            /* bytes of an integer as text, with NUL */
+    RDB_LZF_RATIO_MAX = 88,         /* 3 bytes repeat 264 */
+    RDB_VERSION_MIN = 6,            /* the oldest that is written */
+    RDB_SHORT_TRAILER_VERSION = 14, /* the first; see struct rdb_reader */
+    RDB_VALKEY_VERSION = 80,        /* the first with the types of Valkey */
     RDB_DUMP_HEAD_MAX = 1 + RDB_LENGTH_MAX,
     RDB_DUMP_TAIL = 2 + 8 /* version and checksum */
 };

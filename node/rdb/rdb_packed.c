@@ -101,8 +101,23 @@ static size_t trailer_size(size_t size)
                               : 5;
 }
 
-static struct rdb_item get_listpack_item(struct byte_reader *r)
+/* Redis 8.8 to 8.10 and Valkey 9.1.0 omit that byte, which is always 0. */
+static void skip_trailer(struct rdb_packed *p, size_t item_size)
 {
+    struct byte_reader *r = &p->items;
+    size_t size = trailer_size(item_size);
+
+    if (size > 2 && item_size >> (7 * (size - 1)) == 0 && byte_left(r) > 0 &&
+        *r->at != 0) {
+        p->has_short_trailer = true;
+        size -= p->reads_short_trailers;
+    }
+    (void)byte_get(r, size);
+}
+
+static struct rdb_item get_listpack_item(struct rdb_packed *p)
+{
+    struct byte_reader *r = &p->items;
     static const uint8_t integer_sizes[] = {2, 3, 4, 8};
     const uint8_t *start = r->at;
     uint64_t first = byte_get_u8(r);
@@ -121,7 +136,7 @@ static struct rdb_item get_listpack_item(struct byte_reader *r)
     } else if (first >= 0x80) {
         item = get_text(r, first & 0x3f);
     }
-    (void)byte_get(r, trailer_size((size_t)(r->at - start)));
+    skip_trailer(p, (size_t)(r->at - start));
     return item;
 }
 
@@ -143,7 +158,7 @@ bool rdb_packed_next(struct rdb_packed *p, struct rdb_item *out)
         r->failed |= p->n_items != UINT64_MAX && p->n_items != p->n_read;
         return false;
     }
-    *out = p->packing == RDB_LISTPACK  ? get_listpack_item(r)
+    *out = p->packing == RDB_LISTPACK  ? get_listpack_item(p)
            : p->packing == RDB_ZIPLIST ? get_ziplist_item(r)
            : p->packing == RDB_INTSET  ? get_integer(r, p->integer_size)
                                        : get_zipmap_item(r, p->n_read % 2 == 1);

@@ -40,6 +40,8 @@ struct rdb_packed {
     uint64_t n_items; /* the count in the header; UINT64_MAX: unknown */
     uint64_t n_read;
     size_t integer_size; /* the bytes of each integer, for an intset */
+    /* In and out; see struct rdb_reader. */
+    bool reads_short_trailers, has_short_trailer;
 };
 
 struct rdb_item {

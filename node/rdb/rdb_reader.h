@@ -32,6 +32,11 @@ struct rdb_reader {
     const char *problem;
     /* Skipped records of Redis 8 that deduplicate XADD by producer. */
     uint64_t n_producers;
+    /* In: accept the short trailer that some servers write after a listpack
+     * item of 16,383 bytes. Without this, the items after it are misread. That
+     * is the meaning of RESTORE in a log entry, which can never change. */
+    bool reads_short_trailers;
+    bool has_short_trailer; /* out */
 };
 
 /* Make a reader that takes its input from `from`, which must outlive it. */

@@ -128,19 +128,19 @@ bool rdb_value_open(struct rdb_value *v, enum rdb_packing packing,
         return false;
     }
     rdb_packed_open(out, packing, data);
+    out->reads_short_trailers = v->reader->reads_short_trailers;
     return true;
 }
 
 struct rdb_item rdb_value_item(struct rdb_value *v, struct rdb_packed *p)
 {
     struct rdb_item item;
+    bool is_valid = rdb_reader_work(v->reader, ITEM_WORK_BYTES) &&
+                    rdb_value_require(v, rdb_packed_next(p, &item),
+                                      "damaged packed elements");
 
-    if (rdb_reader_work(v->reader, ITEM_WORK_BYTES) &&
-        rdb_value_require(v, rdb_packed_next(p, &item),
-                          "damaged packed elements")) {
-        return item;
-    }
-    return (struct rdb_item){.integer = 0};
+    v->reader->has_short_trailer |= p->has_short_trailer;
+    return is_valid ? item : (struct rdb_item){.integer = 0};
 }
 
 bool rdb_value_has_item(struct rdb_value *v, struct rdb_packed *p)

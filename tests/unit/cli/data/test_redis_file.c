@@ -215,6 +215,10 @@ static void test_redis_file_current_versions_succeed(void **state)
                                     "\xf3\1name\2\7\0" RDB_KEY RDB_END),
                         K_IS_V);
     assert_int_equal(n_skipped("streams with features of Redis 8"), 1);
+    assert_string_equal(COMMANDS_OF("REDIS0017\xfe\0\xf1" RDB_KEY RDB_END),
+                        K_IS_V);
+    assert_string_equal(COMMANDS_OF("REDIS0099" RDB_KEY RDB_END), K_IS_V);
+    assert_string_equal(COMMANDS_OF("VALKEY099" RDB_KEY RDB_END), K_IS_V);
     assert_string_equal(
         COMMANDS_OF("REDIS0010\xf6\1n\1l\1\1t\1x" RDB_KEY RDB_END ID ID
                     "01234567"),
@@ -224,8 +228,15 @@ static void test_redis_file_current_versions_succeed(void **state)
 static void test_redis_file_unknown_content_is_rejected(void **state)
 {
     (void)state;
-    assert_string_equal(COMMANDS_OF("REDIS0099" RDB_KEY RDB_END), "");
-    assert_non_null(strstr(file.error.message, "version 99"));
+    /* An operation that only Redis has, and one that no server has. */
+    assert_string_equal(COMMANDS_OF("VALKEY082" RDB_KEY "\xf1\0\1x\1y" RDB_END),
+                        K_IS_V);
+    assert_non_null(strstr(file.skipped.unknown.message, "operation 241"));
+    (void)COMMANDS_OF("REDIS0018\xfe\0\xf0" RDB_KEY RDB_END);
+    assert_non_null(strstr(file.skipped.unknown.message, "operation 240"));
+    /* A template precedes the hash that uses it. */
+    (void)COMMANDS_OF("REDIS0017\xf2\7\1\1f\x20\1h\7\1v" RDB_END);
+    assert_non_null(strstr(file.skipped.unknown.message, "key 'h'"));
     assert_string_equal(COMMANDS_OF("VALKEY081" RDB_KEY "\x17\1h\0" RDB_END),
                         K_IS_V);
     assert_non_null(strstr(file.skipped.unknown.message, "type 23"));

@@ -126,6 +126,29 @@ static void test_dump_invalid_collection_is_rejected(void **state)
     }
 }
 
+/* A list of 16,378 bytes and "a". Nodes of 1.2 read the second element as 97.
+ */
+static void test_dump_short_trailer_keeps_its_meaning_in_an_entry(void **state)
+{
+    enum { SIZE = 16378, LISTPACK = 6 + 5 + SIZE + 2 + 3 + 1 };
+    static uint8_t value[8 + LISTPACK];
+    struct byte_writer w = byte_writer(value, sizeof value);
+    struct fixture *f = *state;
+
+    byte_put(&w, "\x12\1\2\x80\0\0\x40\x0b", 8);
+    byte_put_u32(&w, LISTPACK);
+    byte_put(&w, "\2\0\xf0", 3);
+    byte_put_u32(&w, SIZE);
+    (void)byte_put_space(&w, SIZE);
+    byte_put(&w, "\x7f\xff\x81\x61\2\xff", 6);
+    f->env.runner = command_run;
+    restore_version(f, "0", (struct bytes){value, sizeof value}, 14);
+    assert_reply_prefix(f, BAD ": an element has the form of Redis 8.8");
+    f->env.runner = NULL;
+    restore_version(f, "0", (struct bytes){value, sizeof value}, 14);
+    check(f, "LINDEX k 1", "$2\r\n97\r\n");
+}
+
 static void test_dump_too_many_elements_are_rejected(void **state)
 {
     /* A list of 2^20 empty strings. */
@@ -161,6 +184,7 @@ int main(void)
         TEST(test_dump_collection_in_an_old_entry_is_rejected),
         TEST(test_dump_invalid_collection_is_rejected),
         TEST(test_dump_expiring_fields_need_level_5),
+        TEST(test_dump_short_trailer_keeps_its_meaning_in_an_entry),
         TEST(test_dump_too_many_elements_are_rejected),
         TEST(test_dump_above_the_limit_of_a_reply_fails),
     };
