@@ -84,7 +84,7 @@ int gather_record(struct gather *g, struct record *record, uint64_t line,
         return err_set(
             info, ERR_INVALID,
             "the command cannot be repeated safely, so DEL of its key must "
-            "precede it; or use --format aof, or redis-cli --pipe");
+            "precede it; or send the file with redis-cli --pipe");
     }
     if (record->role != RECORD_DELETES) {
         return GATHER_PASS;

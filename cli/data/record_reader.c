@@ -257,8 +257,8 @@ static int refuse_column(const struct table *t, char *header, size_t size,
         at < row.n_cells ? row.cells[at] : (struct table_cell){header, 0};
     return err_set(
         why, ERR_INVALID,
-        "cannot import column %zu, '%s'; write an expiry as "
-        "expire_at_ms (since 1970), or drop other columns with --partial",
+        "cannot import column %zu, '%s', which is not key, value, field or "
+        "expire_at_ms; import the rest with --partial",
         at + 1, err_escape(name, sizeof(name), cell.data, cell.size));
 }
 

@@ -94,8 +94,8 @@ static int refuse(const struct argument *name, const char *why,
     char shown[64];
     return err_set(
         info, ERR_INVALID,
-        "command '%s' %s; import needs commands that can be repeated, "
-        "--format aof executes them first, redis-cli --pipe sends any",
+        "command '%s' %s; import needs commands that can be repeated, so send "
+        "this file with redis-cli --pipe",
         err_escape(shown, sizeof(shown), name->data, name->size), why);
 }
 

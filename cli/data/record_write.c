@@ -58,15 +58,41 @@ static void write_resp(FILE *out, const struct record *r)
     }
 }
 
+static size_t skip_digits(const char *data, size_t size, size_t at)
+{
+    while (at < size && data[at] >= '0' && data[at] <= '9') {
+        at++;
+    }
+    return at;
+}
+
+/* Whether the text is a sign and a decimal number, such as -40 or -1.5e+3. */
+static bool is_signed_number(const char *data, size_t size)
+{
+    size_t at = skip_digits(data, size, 1);
+    if (at < size && data[at] == '.') {
+        at = skip_digits(data, size, at + 1);
+    }
+    if ((*data != '-' && *data != '+') || at == 1 || data[at - 1] == '.') {
+        return false;
+    }
+    if (at + 1 < size && (data[at] == 'e' || data[at] == 'E')) {
+        at += at + 2 < size && (data[at + 1] == '-' || data[at + 1] == '+');
+        at = skip_digits(data, size, at + 1);
+    }
+    return at == size;
+}
+
 /* Whether a spreadsheet might execute the text from here on. A cell starts with
  * the text, and after each character that may be taken for a delimiter. */
-static inline bool is_formula(const char *data, size_t at,
+static inline bool is_formula(const char *data, size_t size, size_t at,
                               const char *delimiters)
 {
     /* A table, because comparisons would mispredict on letters and digits. */
     static const bool is_sign[256] = {
         ['='] = true, ['+'] = true, ['-'] = true, ['@'] = true};
-    if (!is_sign[(unsigned char)data[at]]) {
+    if (!is_sign[(unsigned char)data[at]] ||
+        (at == 0 && is_signed_number(data, size))) {
         return false;
     }
     while (at > 0 && (data[at - 1] == ' ' || data[at - 1] == '"')) {
@@ -78,16 +104,17 @@ static inline bool is_formula(const char *data, size_t at,
 
 /* Whether a spreadsheet might execute or lose this byte of CSV. Where its
  * delimiter is the semicolon, a cell also starts inside the quotes. */
-static bool is_unsafe(const char *data, size_t at)
+static bool is_unsafe(const char *data, size_t size, size_t at)
 {
     unsigned char c = (unsigned char)data[at];
-    return is_formula(data, at, ";\n") || (c < ' ' && c != '\n') || c == 0x7f;
+    return is_formula(data, size, at, ";\n") || (c < ' ' && c != '\n') ||
+           c == 0x7f;
 }
 
 static bool needs_escapes(const char *data, size_t size)
 {
     for (size_t at = 0; at < size; at++) {
-        if (is_unsafe(data, at) || text_begins_c1(data + at, size - at)) {
+        if (is_unsafe(data, size, at) || text_begins_c1(data + at, size - at)) {
             return true;
         }
     }
@@ -105,8 +132,8 @@ static void write_cell(FILE *out, const char *data, size_t size, bool escaped)
     for (size_t at = 0, n; (quoted || escaped) && at < size; at += n) {
         n = escaped ? text_utf8_size(data + at, size - at) : 1;
         n = escaped && text_begins_c1(data + at, size - at) ? 0 : n;
-        bool hex =
-            escaped && (n == 0 || data[at] == '\\' || is_unsafe(data, at));
+        bool hex = escaped &&
+                   (n == 0 || data[at] == '\\' || is_unsafe(data, size, at));
         n += n == 0;
         if (hex || data[at] == '"') {
             (void)fwrite(data + written, 1, at - written, out);
@@ -185,7 +212,7 @@ static void write_tsv_cell(FILE *out, const char *data, size_t size,
 {
     size_t written = 0;
     for (size_t at = 0; at < size; at++) {
-        if ((at == 0 && hides_first) || is_formula(data, at, ",;")) {
+        if ((at == 0 && hides_first) || is_formula(data, size, at, ",;")) {
             text_print_escaped(out, data + written, at - written);
             fprintf(out, "\\x%02x", (unsigned char)data[at]);
             written = at + 1;

@@ -19,7 +19,8 @@ void record_write(FILE *out, enum record_format format,
 void record_write_bulk(FILE *out, const char *data, size_t size);
 
 /* A complete file: begin, each record with the number of those before it, end.
- * No cell of CSV or TSV is a formula for a spreadsheet: its sign is escaped. */
+ * No cell of CSV or TSV is a formula for a spreadsheet: its sign is escaped,
+ * unless the whole cell is a number. */
 void record_write_begin(FILE *out, enum record_format format);
 void record_write_next(FILE *out, enum record_format format,
                        const struct record *record, uint64_t n_before);

@@ -14,7 +14,7 @@ from pathlib import Path
 import redis
 
 from terminal import Terminal
-from testbed import WAIT_S, Ctl, take_programs
+from testbed import WAIT_S, Ctl, encode, take_programs
 
 CTL, PROGRAM = take_programs()
 GOLDEN = Path(__file__).resolve().parents[1] / 'golden'
@@ -44,6 +44,22 @@ def select(db):
 def rdb(*parts, magic=b'REDIS0011'):
     """A file without a checksum."""
     return magic + select(0) + b''.join(parts) + b'\xff' + bytes(8)
+
+
+def short_trailer(size):
+    """A list in the form of Redis 8.8, without its type: `size` times w, and a."""
+    item = b'\xf0' + struct.pack('<I', size) + b'w' * size
+    items = item + b'\x7f' + b'\xff' * (len(item).bit_length() // 7 - 1) + b'\x81a\2\xff'
+    return b'\1\2\x80' + struct.pack('>I', len(items) + 6) + struct.pack('<IH', len(items) + 6, 2) + items
+
+
+def payload(value, version):
+    data, crc = value + struct.pack('<H', version), 0
+    for byte in data:
+        crc ^= byte
+        for _ in range(8):
+            crc = crc >> 1 ^ (0x95ac9329ac4bc9b5 if crc & 1 else 0)
+    return data + struct.pack('<Q', crc)
 
 
 class Import(unittest.TestCase):
@@ -233,7 +249,7 @@ class Import(unittest.TestCase):
                 (commands('SELECT 0', 'SET a 1', 'JSON.SET j . 1'), 'JSON.SET'),
                 (commands('SELECT 0', 'SET a 1', 'SET b 2')[:-3], 'cut off'),
                 (commands('SELECT 0', 'SET a 1', 'MULTI', 'SET b 2'), 'cut off'),
-                (b'key,value,ttl\na,1,60\n', "column 3, 'ttl'"),
+                (b'key,value,ttl\na,1,60\n', "column 3, 'ttl', which is not"),
                 (b'\tkey\tvalue\n0\ta\t1\n', "column 1, ''"),
                 (commands('SELECT 0', 'SET a 1', 'EVAL x 0'), 'EVAL')):
             self.node.flushall()
@@ -281,7 +297,7 @@ class Import(unittest.TestCase):
         self.assertEqual([len(self.keys(db)) for db in range(3)], [1, 5000, 1])
 
     def test_export_writes_the_format_of_the_name(self):
-        texts = [b'', b'key', b'=1+1', b' @x', b'-1', b'+a', b'\t=a', b'a;=b', b'a\n=b',
+        texts = [b'', b'key', b'=1+1', b' @x', b'-1+1', b'+a', b'\t=a', b'a;=b', b'a\n=b',
                  b"'=a", b'"q", r',
                  b'"=a"', b'a,=b', b'\\x3d', b'\\=',
                  b'\\x41', b'\xff\0\r\n', 'ü'.encode(), b' ', 'a\x9b'.encode()]
@@ -416,6 +432,50 @@ class Import(unittest.TestCase):
         self.check_refused(data[:-1] + b'x', 'wrong checksum', '--partial')
         self.check_refused(data + commands('DEL a'), "key 'new'", '--partial')
         self.check(data, {b'a': b'1'}, '--partial', note='nor any key after it')
+
+    def test_newer_version_is_imported(self):
+        for magic in b'REDIS0017', b'REDIS0018', b'VALKEY082':
+            self.check(rdb(string(b'a', b'1'), string(b'b', b'2'), magic=magic), BOTH)
+            self.check(rdb(string(b'a', b'1'), magic=magic) + commands('SET b 2'), BOTH)
+
+    def test_unknown_command_names_its_key(self):
+        data = commands('SELECT 0', 'SET a 1', 'SADD s m', 'SPEXPIREAT s 7258118400000 MEMBERS 1 m')
+        self.check_refused(data, "SPEXPIREAT.*key 's'.*BGREWRITEAOF")
+        self.check(data, {b'a': b'1'}, '--partial', note='SPEXPIREAT')
+
+    def test_short_trailer_of_a_listpack_is_never_misread(self):
+        for size in 16378, 2097146:
+            self.ctl('import', data=rdb(b'\x12\1l' + short_trailer(size), magic=b'REDIS0014'))
+            self.assertEqual(self.node.lrange('l', 0, -1), [b'w' * size, b'a'])
+        self.node.flushall()
+        dump = payload(b'\x12' + short_trailer(16378), 14)
+        for send in (lambda: self.node.restore('l', 0, dump),
+                     lambda: self.node.pipeline().set('a', 1).restore('l', 0, dump).execute(),
+                     lambda: self.node.eval('redis.call("RESTORE", KEYS[1], 0, ARGV[1])', 1, 'l', dump)):
+            self.assertRaisesRegex(redis.ResponseError, 'form of Redis 8.8', send)
+            self.assertEqual(self.node.dbsize(), 0)
+        self.check_refused(commands('SELECT 0') + encode('RESTORE', 'l', 0, dump), "RESTORE.*'l'")
+
+    def test_advice_for_lines_of_commands_works(self):
+        for data in b'SET a 1\nINCR n\n', b'SET a 1\nRPUSH jobs a\n':
+            code, text = self.outcome('import', data=data)
+            self.assertEqual((code, re.findall(r'--[a-z]+', text.partition('; to resume')[0])),
+                             (2, ['--pipe']))
+
+    def test_plain_number_is_no_formula(self):
+        numbers = '-40', '+5', '-1.5', '-.5', '-2e-3', '-1E10'
+        formulas = '-', '-.', '-1+1', '-1e', '-1e+', '-e5', '-1.5.', '-inf', '-1,2', '=1', '-1 '
+        wanted = {text.encode(): text.encode() for text in numbers + formulas} | {b'\xff': b'-7'}
+        self.node.mset(wanted)
+        for name, delimiter in ('o.csv', ','), ('o.tsv', '\t'):
+            self.ctl('export', name)
+            with open(self.dir / name, newline='', encoding='latin-1') as file:
+                rows = [row[:2] for row in csv.reader(file, delimiter=delimiter)]
+            self.assertCountEqual([key for key, _ in rows if key[0] in '-+='], numbers)
+            self.assertCountEqual([value for _, value in rows if value[0] in '-+='], [*numbers, '-7'])
+            self.node.flushall()
+            self.ctl('import', name)
+            self.assertEqual(self.keys(), wanted)
 
     def test_forms_that_redis_8_logs_are_imported(self):
         far = 7258118400000
