@@ -95,6 +95,11 @@ void export_omit(const struct invocation *in, struct export *ex,
                  const char *remedy, const char *what, ...)
     __attribute__((format(printf, 4, 5)));
 
+/* End the export if a URL or the shell selects one database, others have keys,
+ * and no option says which are meant. `filled` has a bit for each with keys. */
+void export_check_choice(const struct invocation *in, struct export *ex,
+                         uint32_t filled);
+
 /* Write all keys to ex->out, and set ex->transfer.code. */
 typedef void export_write_cb(const struct invocation *in, struct export *ex);
 /* Run the verb. RDB files need a higher layer. Returns an exit code. */

@@ -97,7 +97,7 @@ static bool write_through(struct fetch *f, FILE *file)
     draft.writer = &writer;
     reading_write_pages(&r);
     memcpy(f->denied, draft.denied, sizeof f->denied);
-    f->hides_field_expiry = draft.hides_field_expiry;
+    memcpy(f->expiry, draft.expiry, sizeof f->expiry);
     bool is_exact = draft.code == EXIT_CODE_OK && !r.is_inexact &&
                     value_write_end(&writer) == 0 && fflush(file) == 0 &&
                     !ferror(file) && fseek(file, 0, SEEK_SET) == 0;

@@ -16,19 +16,27 @@
 #include "cli/cluster/client.h"
 #include "cli/data/value_write.h"
 
-enum { FETCH_DENIED_MAX = 256 };
+enum { FETCH_DENIED_MAX = 256, FETCH_SHOWN_MAX = 80 };
 
 struct fetch {
     struct client *client;       /* retained */
     struct value_writer *writer; /* retained */
     int64_t timeout_ms;          /* the time limit of each read */
-    /* Counters that fetch_value raises: keys that may have changed while
-     * their pages were read, and keys that were skipped because they belong to
-     * a module. */
-    uint64_t n_changed, n_module_keys;
-    bool lacks_field_expiry; /* the server does not know HPEXPIRETIME */
-    bool hides_field_expiry; /* the user may not call it */
-    bool hides_keyspace; /* nor INFO, so fields are written without expiry */
+    /* Counters that fetch_value raises: keys that may have changed while their
+     * pages were read, keys that were skipped because nodes lack their type,
+     * and members of sets that were written without their expiry. */
+    uint64_t n_changed, n_module_keys, n_expiring_members;
+    /* A key of the last two counters, escaped. */
+    char module_key[FETCH_SHOWN_MAX], expiring_set[FETCH_SHOWN_MAX];
+    /* The command that reads when elements expire; [0]: of hashes, [1]: sets.
+     */
+    struct fetch_expiry {
+        bool is_lacking; /* the server does not know it */
+        bool is_denied;  /* the user may not call it */
+    } expiry[2];
+    /* The name of a denied one, if INFO is denied too; else NULL. Elements are
+     * then written without expiry. */
+    const char *unread_expiry;
     bool may_dump; /* the last DUMP was not denied; false before the first */
     /* The commands that were denied, each between spaces. */
     char denied[FETCH_DENIED_MAX];

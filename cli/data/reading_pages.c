@@ -88,21 +88,29 @@ static uint64_t read_length(struct reading *r)
     return length;
 }
 
-/* Ask when the fields of a page of HSCAN expire. Caller frees; NULL if the
- * server gives no times. */
+static const char *expiry_command(const struct reading *r)
+{
+    return r->writer->kind == RDB_SET ? "SPEXPIRETIME" : "HPEXPIRETIME";
+}
+
+/* Ask when the elements of a page of HSCAN or SSCAN expire. Caller frees; NULL
+ * if the server gives no times. */
 static redisReply *read_expiries(struct reading *r, const redisReply *page)
 {
     struct fetch *f = r->fetch;
-    size_t n = size_of(page) / 2;
+    bool is_set = r->writer->kind == RDB_SET;
+    struct fetch_expiry *e = &f->expiry[is_set];
+    size_t step = is_set ? 1 : 2, n = size_of(page) / step;
     char count[NUMBER_TEXT_MAX];
     redisReply *reply = NULL;
 
-    if (f->lacks_field_expiry || n == 0) {
+    if (e->is_lacking || n == 0) {
         return NULL;
     }
     (void)number_format(count, (int64_t)n);
-    const struct bytes head[] = {bytes_of("HPEXPIRETIME"), r->writer->key,
-                                 bytes_of("FIELDS"), bytes_of(count)};
+    const struct bytes head[] = {bytes_of(expiry_command(r)), r->writer->key,
+                                 bytes_of(is_set ? "MEMBERS" : "FIELDS"),
+                                 bytes_of(count)};
     const char **args = calloc(4 + n, sizeof *args);
     size_t *sizes = calloc(4 + n, sizeof *sizes);
     if (args == NULL || sizes == NULL) {
@@ -110,7 +118,7 @@ static redisReply *read_expiries(struct reading *r, const redisReply *page)
     } else {
         for (size_t i = 0; i < 4 + n; i++) {
             struct bytes word =
-                i < 4 ? head[i] : text_of(page->element[2 * (i - 4)]);
+                i < 4 ? head[i] : text_of(page->element[step * (i - 4)]);
             args[i] = (const char *)word.data;
             sizes[i] = word.size;
         }
@@ -119,11 +127,10 @@ static redisReply *read_expiries(struct reading *r, const redisReply *page)
                               clock_now_ms() + f->timeout_ms, &reply, &f->info);
     }
     if (f->code == EXIT_CODE_REFUSED) {
-        f->lacks_field_expiry = fetch_says(f, "unknown command");
+        e->is_lacking = fetch_says(f, "unknown command");
         r->is_inexact |= fetch_says(f, "WRONGTYPE");
-        f->hides_field_expiry = fetch_says(f, "NOPERM");
-        if (f->lacks_field_expiry || f->hides_field_expiry ||
-            fetch_says(f, "WRONGTYPE")) {
+        e->is_denied = fetch_says(f, "NOPERM");
+        if (e->is_lacking || e->is_denied || fetch_says(f, "WRONGTYPE")) {
             f->code = EXIT_CODE_OK;
         }
     }
@@ -136,19 +143,21 @@ static void require_no_expiry(struct reading *r)
 {
     struct fetch *f = r->fetch;
 
-    if (f->hides_keyspace || f->code != EXIT_CODE_OK) {
+    if (f->unread_expiry != NULL || f->code != EXIT_CODE_OK) {
         return;
     }
     redisReply *text = reading_call(r, "INFO KEYSPACE");
     if (f->code == EXIT_CODE_REFUSED && fetch_says(f, "NOPERM")) {
-        f->hides_keyspace = true;
+        f->unread_expiry = expiry_command(r);
         f->code = EXIT_CODE_OK;
     }
     if (text != NULL && info_has_field_expiry((const char *)text_of(text).data,
                                               (unsigned)f->client->db)) {
-        fetch_fail(f, ERR_ACCESS,
-                   "cannot read when hash fields expire; allow this user "
-                   "HPEXPIRETIME with ACL SETUSER");
+        f->code = EXIT_CODE_REFUSED;
+        err_set(&f->info, ERR_ACCESS,
+                "cannot read when elements expire; allow this user %s with ACL "
+                "SETUSER",
+                expiry_command(r));
     }
     freeReplyObject(text);
 }
@@ -158,17 +167,19 @@ static void require_no_expiry(struct reading *r)
 static redisReply *read_page(struct reading *r, const char *pattern,
                              redisReply **times)
 {
+    bool is_set = r->writer->kind == RDB_SET;
+    const struct fetch_expiry *e = &r->fetch->expiry[is_set];
     redisReply *reply = NULL;
 
     *times = NULL;
-    if (r->writer->kind != RDB_HASH || r->writer->format == RECORD_TSV) {
+    if (r->writer->kind == RDB_ZSET || r->writer->format == RECORD_TSV ||
+        (is_set && r->fetch->client->info.node_id != 0)) {
         return reading_call(r, pattern);
     }
-    if (!r->fetch->hides_field_expiry &&
-        (reply = reading_call(r, pattern)) != NULL) {
+    if (!e->is_denied && (reply = reading_call(r, pattern)) != NULL) {
         *times = read_expiries(r, at(r, reply, 1));
     }
-    if (r->fetch->hides_field_expiry) {
+    if (e->is_denied) {
         r->is_inexact |= r->is_draft; /* DUMP has the times */
         freeReplyObject(reply);
         require_no_expiry(r);
@@ -178,13 +189,19 @@ static redisReply *read_page(struct reading *r, const char *pattern,
     return reply;
 }
 
+static void show_key(const struct reading *r, char out[FETCH_SHOWN_MAX])
+{
+    err_escape(out, FETCH_SHOWN_MAX, r->writer->key.data, r->writer->key.size);
+}
+
 /* Write a page of a hash, set or sorted set. times may be NULL. */
 static void emit_page(struct reading *r, const redisReply *page,
                       const redisReply *times)
 {
     enum rdb_kind kind = r->writer->kind;
+    size_t step = kind == RDB_SET ? 1 : 2;
 
-    for (size_t i = 0; i < size_of(page); i += kind == RDB_SET ? 1 : 2) {
+    for (size_t i = 0; i < size_of(page); i += step) {
         struct rdb_part part = {.name = text_of(at(r, page, i))};
         if (kind == RDB_HASH) {
             part.value = text_of(at(r, page, i + 1));
@@ -192,9 +209,14 @@ static void emit_page(struct reading *r, const redisReply *page,
                    !score_parse(text_of(at(r, page, i + 1)), &part.score)) {
             fetch_fail(r->fetch, ERR_PROTOCOL, "unexpected score in a reply");
         }
-        /* -1: the field has no expiry; -2: it no longer exists. */
-        long long time_ms = times != NULL ? at(r, times, i / 2)->integer : -1;
-        part.time_ms = time_ms > 0 ? (uint64_t)time_ms : 0;
+        /* -1: the element has no expiry; -2: it no longer exists. */
+        long long time_ms =
+            times != NULL ? at(r, times, i / step)->integer : -1;
+        if (time_ms > 0 && kind == RDB_HASH) {
+            part.time_ms = (uint64_t)time_ms;
+        } else if (time_ms > 0 && r->fetch->n_expiring_members++ == 0) {
+            show_key(r, r->fetch->expiring_set);
+        }
         if (time_ms != -2) {
             emit(r, &part);
         }
@@ -446,7 +468,9 @@ void reading_write_pages(struct reading *r)
         kind++;
     }
     if (kind > STORE_STREAM) {
-        r->fetch->n_module_keys += !bytes_is(name, "none");
+        if (!bytes_is(name, "none") && r->fetch->n_module_keys++ == 0) {
+            show_key(r, r->fetch->module_key);
+        }
     } else if (kind != STORE_STRING) {
         read_collection(r, (enum rdb_kind)kind);
     } else if ((value = reading_call(r, "GET k")) != NULL) {

@@ -98,6 +98,38 @@ static void count_unread(struct survey *s, struct transfer *t, uint32_t denied)
     freeReplyObject(reply);
 }
 
+/* As call, but any error reply only gives NULL. */
+static redisReply *probe(struct transfer *t, const char *name, const char *word)
+{
+    const char *args[] = {name, word};
+    bool has_failed = t->code != EXIT_CODE_OK;
+    redisReply *reply = call(t, (struct request){2, args, NULL});
+
+    (void)(has_failed || take_refusal(t, ""));
+    return reply;
+}
+
+/* Whether the server is part of a Redis Cluster, unless one master has all
+ * slots. A user who may not list them can still call HELLO. */
+static bool is_shard(struct transfer *t)
+{
+    redisReply *reply = probe(t, "CLUSTER", "NODES");
+    bool found = false;
+
+    if (reply != NULL && reply->str != NULL) {
+        found = strstr(reply->str, " 0-16383") == NULL;
+    } else {
+        freeReplyObject(reply);
+        reply = probe(t, "HELLO", "2");
+        for (size_t i = 0; reply != NULL && i < reply->elements; i++) {
+            const char *word = reply->element[i]->str;
+            found |= word != NULL && strcmp(word, "cluster") == 0;
+        }
+    }
+    freeReplyObject(reply);
+    return found;
+}
+
 void survey_run(struct survey *s, struct transfer *t,
                 const struct option_list *patterns, uint32_t wanted)
 {
@@ -128,6 +160,7 @@ void survey_run(struct survey *s, struct transfer *t,
             s->filled |= UINT32_C(1) << db;
         }
     }
+    s->is_shard = t->client.info.node_id == 0 && is_shard(t);
     if (wanted == SURVEY_ALL) {
         count_unread(s, t, denied);
     }

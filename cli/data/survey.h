@@ -13,6 +13,7 @@ enum { SURVEY_ALL = 0xffff };
 struct survey {
     uint32_t filled;    /* the databases with a key that matches */
     uint64_t n_beyond;  /* keys in databases above 15 */
+    bool is_shard;      /* other servers of a Redis Cluster have keys too */
     bool is_incomplete; /* a database that is denied has keys, or may have */
 };
 

@@ -11,6 +11,7 @@
 #include "cli/data/survey.h"
 #include "cli/output/atomic_file.h"
 #include "node/store/store.h"
+#include "util/file.h"
 
 #define OTHER_FORMAT "use --format jsonl or resp"
 
@@ -32,6 +33,35 @@ void export_omit(const struct invocation *in, struct export *ex,
     }
 }
 
+/* Other verbs take "/0" for no database at all, so db_inherited omits it. */
+static bool url_has_db(const struct invocation *in)
+{
+    const char *text = in->options.endpoints != NULL
+                           ? in->options.endpoints
+                           : getenv("CONCORDKV_ENDPOINTS");
+    struct endpoint_list list;
+    struct endpoint_login login;
+    return in->endpoints.n_items > 0 && text != NULL &&
+           endpoint_list_parse_urls(&list, &login, text, NULL) == 0 &&
+           login.has_db;
+}
+
+void export_check_choice(const struct invocation *in, struct export *ex,
+                         uint32_t filled)
+{
+    const struct options *o = &in->options;
+    uint32_t others = filled & ~(UINT32_C(1) << o->db);
+    if (ex->transfer.code == EXIT_CODE_OK && others != 0 && !o->all_dbs &&
+        (in->db_inherited || url_has_db(in)) && !transfer_has_db(in)) {
+        err_set(&ex->transfer.info, ERR_INVALID,
+                "the URL or shell selects database %" PRIu64
+                ", but database %d has keys too; give --db %" PRIu64
+                " to export and import, or export with --all-dbs",
+                o->db, __builtin_ctz(others), o->db);
+        ex->transfer.code = EXIT_CODE_REFUSED;
+    }
+}
+
 static void check_omissions(const struct invocation *in, struct export *ex)
 {
     const struct fetch *f = &ex->fetch;
@@ -47,14 +77,23 @@ static void check_omissions(const struct invocation *in, struct export *ex)
                     ex->n_expiring);
     }
     if (f->n_module_keys > 0) {
-        export_omit(in, ex, "use 'redis-cli --rdb'",
-                    "%" PRIu64
-                    " keys have the types of modules, and are left out",
-                    f->n_module_keys);
+        export_omit(in, ex, "delete them in Redis",
+                    "%" PRIu64 " keys, such as '%s', have types that ConcordKV "
+                    "lacks, and are left out",
+                    f->n_module_keys, f->module_key);
     }
-    if (f->hides_keyspace) {
-        export_omit(in, ex, "allow this user HPEXPIRETIME with ACL SETUSER",
-                    "the expiry times of hash fields cannot be read");
+    if (f->n_expiring_members > 0) {
+        export_omit(in, ex, "remove those times with SPERSIST",
+                    "%" PRIu64 " members of sets, such as '%s', lose their "
+                    "expiry times, which ConcordKV lacks",
+                    f->n_expiring_members, f->expiring_set);
+    }
+    if (f->unread_expiry != NULL) {
+        char remedy[ERR_MESSAGE_MAX];
+        (void)snprintf(remedy, sizeof(remedy),
+                       "allow this user %s with ACL SETUSER", f->unread_expiry);
+        export_omit(in, ex, remedy,
+                    "the expiry times of elements cannot be read");
     }
     if (f->n_changed > 0) {
         export_omit(
@@ -121,6 +160,24 @@ static const char *terminal_refusal(enum record_format format)
                : NULL;
 }
 
+/* Whether concordkv-dropin would take this file for data of Redis at its next
+ * start. It records the names of those files next to them (dropin/volume.h). */
+static bool is_loaded_by_service(const char *path)
+{
+    const char *slash = strrchr(path, '/');
+    const char *name = slash != NULL ? slash + 1 : path;
+    char record[FILE_PATH_MAX], line[FILE_PATH_MAX];
+    void *text = NULL;
+    size_t size;
+    (void)snprintf(record, sizeof(record), "%.*sconcordkv.names",
+                   (int)(name - path), path);
+    (void)snprintf(line, sizeof(line), "filename %s\n", name);
+    bool found = file_read_all(record, FILE_PATH_MAX, &text, &size) == 0 &&
+                 memmem(text, size, line, strlen(line)) != NULL;
+    free(text);
+    return found;
+}
+
 static int check_options(const struct invocation *in, const char *path,
                          enum record_format format)
 {
@@ -131,6 +188,12 @@ static int check_options(const struct invocation *in, const char *path,
             "cannot write %s files: use .jsonl, .json, .csv, .tsv, "
             ".resp or .rdb; to compress, pipe `export -`",
             foreign_extension(path));
+    }
+    if (is_loaded_by_service(path)) {
+        return verb_fail(EXIT_CODE_USAGE,
+                         "that file belongs to the service in its folder, and "
+                         "an export there would stop its next start; choose "
+                         "another name, such as export.rdb");
     }
     if (format != RECORD_RDB &&
         (o->from_backup != NULL || o->seen.has[OPTION_FIELD_EXPIRY])) {
@@ -163,6 +226,10 @@ static uint32_t choose_databases(const struct invocation *in, struct export *ex)
     struct survey s;
     survey_run(&s, &ex->transfer, &o->matches,
                transfer_has_db(in) && !o->all_dbs ? own : SURVEY_ALL);
+    if (s.is_shard) {
+        export_omit(in, ex, "import the RDB file of each master instead",
+                    "this server has only one shard of a Redis Cluster");
+    }
     if (s.is_incomplete) {
         export_omit(in, ex, "choose one with --db, or allow this user SELECT",
                     "this user cannot read the other databases");
@@ -180,6 +247,7 @@ static uint32_t choose_databases(const struct invocation *in, struct export *ex)
             __builtin_ctz(s.filled & ~own), o->db);
         return s.filled & own;
     }
+    export_check_choice(in, ex, s.filled);
     /* A file without names can be imported into any database. */
     ex->names_db = o->all_dbs || (s.filled & ~own) != 0;
     return s.filled;

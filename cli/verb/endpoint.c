@@ -252,7 +252,8 @@ int endpoint_list_parse_urls(struct endpoint_list *list,
         }
         rc = rc != 0 ? rc : endpoint_list_add(list, &e, info);
     }
-    login->db = login->db == URL_NO_DB ? 0 : login->db;
+    login->has_db = login->db != URL_NO_DB;
+    login->db = login->has_db ? login->db : 0;
     return rc == 0 && list->n_items == 0
                ? err_set(info, ERR_INVALID, "no address; use host:port")
                : rc;

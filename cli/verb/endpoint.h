@@ -43,6 +43,7 @@ struct endpoint_login {
     char user[PASSWORD_MAX + 1];
     char password[PASSWORD_MAX + 1];
     uint64_t db;
+    bool has_db; /* also true for "/0" */
     bool tls;
 };
 

@@ -55,10 +55,13 @@ class Export(unittest.TestCase):
         self.assertEqual(list(self.loaded()), [b'h'])
         self.assertNotIn('db1', self.redis.info())
 
-    def test_database_of_a_url_does_not_narrow_the_file(self):
-        for db in 0, 1:
-            connect(self.node.port, db)('SET', 'k', db)
-        self.ctl('export', self.file, at=[f'redis://{self.node.address}/1'])
+    def test_database_of_a_url_needs_a_choice(self):
+        at = [f'redis://{self.node.address}/1']
+        connect(self.node.port, 1)('SET', 'k', 1)
+        self.ctl('export', self.file, at=at)
+        connect(self.node.port, 0)('SET', 'k', 0)
+        self.assertIn('--all-dbs', self.ctl('export', self.file, at=at, code=3))
+        self.ctl('export --all-dbs', self.file, at=at)
         self.loaded()
         self.assertLessEqual({'db0', 'db1'}, self.redis.info().keys())
 

@@ -4,9 +4,12 @@ import collections
 import itertools
 import json
 import os
+import socket
+import socketserver
+import threading
 import unittest
 
-from testbed import Cluster, Connection, Ctl, Redis, take_programs, until
+from testbed import Cluster, Connection, Ctl, Redis, encode, free_port, read_item, take_programs, until
 
 CTL, PROGRAM = take_programs()
 
@@ -43,11 +46,38 @@ class Export(unittest.TestCase):
         self.assertEqual(self.keys(), [(None, 'a')])
         self.assertEqual(self.keys('--all-dbs'), [(0, 'a')])
         self.ctl('put b 1 --db 15')
-        for at in self.node.address, f'redis://{self.node.address}/15':
+        for at in self.node.address, f'redis://{self.node.address}/':
             self.assertEqual(self.keys(at=[at]), [(0, 'a'), (15, 'b')])
         self.assertEqual(self.keys('--db', 0), [(None, 'a')])
         self.assertEqual(self.keys('--match', 'a*'), [(None, 'a')])
         self.assertEqual(self.keys('--match', 'b*'), [(15, 'b')])
+
+    def test_database_of_a_url_needs_a_choice_if_others_have_keys(self):
+        url = f'redis://{self.node.address}/'
+        self.assertEqual(self.keys(at=[url + '0']), [(None, 'a')])
+        self.ctl('put b 1 --db 3')
+        for db, key in (0, 'a'), (3, 'b'):
+            at = [url + str(db)]
+            for line in 'export', 'export --partial', 'export --format resp':
+                done = self.ctl.run(line, at=at, code=3)
+                self.assertRegex(done.stderr, f'give --db {db} .* --all-dbs')
+                self.assertEqual(done.stdout, '')
+            self.assertEqual(self.keys('--db', db, at=at), [(None, key)])
+            self.assertEqual(self.keys('--all-dbs', at=at), [(0, 'a'), (3, 'b')])
+            self.assertEqual(self.keys('--match', key, at=at), [(None, key)])
+
+    def test_files_that_the_image_loads_are_refused(self):
+        volume = self.dir / 'volume'
+        volume.mkdir()
+        (volume / 'concordkv.names').write_text(
+            'dbfilename data.rdb\nappendfilename appendonly.aof\nappenddirname appendonlydir\n'
+            'appendonly 0\nadopted 0\nretired 0\n')
+        for name in 'data.rdb', 'appendonly.aof':
+            self.assertIn('export.rdb', self.ctl('export', volume / name, code=2))
+            self.ctl('export', name, cwd=volume, code=2)
+            self.assertFalse((volume / name).exists())
+        for name in 'volume/export.rdb', 'volume/a.rdb', 'data.rdb':
+            self.ctl('export', name)
 
     def test_table_without_other_databases_needs_partial(self):
         self.ctl('put b 1 --db 2')
@@ -130,6 +160,49 @@ class Export(unittest.TestCase):
         redis = self.start_redis('many', '--databases', 20)
         redis.call('MOVE', 'k', 16)
         self.check_needs_partial('all.jsonl', 'above 15', at=[redis.address])
+
+    def test_shard_of_a_redis_cluster_needs_partial(self):
+        redis = self.enterContext(Redis(
+            self.dir, '--cluster-enabled', 'yes', '--cluster-port', free_port(),
+            '--cluster-require-full-coverage', 'no', label='shard')).start()
+        at = [redis.address]
+        until(lambda: redis.call('CLUSTER', 'ADDSLOTSRANGE', 0, 8000))
+        until(lambda: redis.call('SET', 'k', 'v'))
+        for line in 'all.jsonl', 'all.csv --db 0':
+            self.assertIn('k', self.check_needs_partial(line, 'one shard', at=at))
+        redis.call(*'ACL SETUSER few on >secret ~* +@read'.split())
+        self.check_needs_partial('all.jsonl --db 0 --user few', 'one shard', at=at,
+                                 env={'CONCORDKV_PASSWORD': 'secret'})
+        redis.call('CLUSTER', 'ADDSLOTSRANGE', 8001, 16383)
+        self.assertEqual(self.keys(at=at), [(None, 'k')])
+
+    def test_set_members_that_expire_need_partial(self):
+        """Debian's Redis lacks SPEXPIRETIME, so a proxy answers it."""
+        redis = self.start_redis('members')
+        redis.call('SADD', 'seen', 1, 2, 3)
+        self.assertEqual(len(self.keys(at=[redis.address])), 2)
+        times = [-1, -1, -1]
+
+        class Proxy(socketserver.StreamRequestHandler):
+            def handle(self):
+                with socket.create_connection(('127.0.0.1', redis.port)) as server:
+                    replies = server.makefile('rb')
+                    while self.rfile.peek():
+                        words = [read_item(self.rfile)[1] for _ in range(read_item(self.rfile)[1])]
+                        if words == b'SPEXPIRETIME seen MEMBERS 3 1 2 3'.split():
+                            words = 'EVAL', 'return {%d, %d, %d}' % tuple(times), 0
+                        server.sendall(encode(*words) + encode('ECHO', 'the end'))
+                        reply = b''.join(iter(replies.readline, b'the end\r\n'))
+                        self.wfile.write(reply.removesuffix(b'$7\r\n'))
+
+        proxy = self.enterContext(socketserver.ThreadingTCPServer(('127.0.0.1', 0), Proxy))
+        threading.Thread(target=proxy.serve_forever).start()
+        self.addCleanup(proxy.shutdown)
+        at = ['127.0.0.1:%d' % proxy.server_address[1]]
+        self.assertEqual(len(self.keys(at=at)), 2)
+        times[1] = 7258118400000
+        self.assertIn('["1","2","3"]', self.check_needs_partial(
+            'all.jsonl', "1 members of sets, such as 'seen'", at=at))
 
     def test_redis_without_pexpiretime_keeps_its_expiry_times(self):
         redis = self.start_redis('old', '--rename-command', 'PEXPIRETIME', '')

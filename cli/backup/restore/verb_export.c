@@ -122,6 +122,12 @@ static void write_rdb(const struct invocation *in, struct export *ex)
         export_omit(in, ex, "export a moment after its end",
                     "a move was in progress, so keys may be missing");
     }
+    for (unsigned db = 0; t->code == EXIT_CODE_OK && db < STORE_DATABASES;
+         db++) {
+        if (store_at(s.store, db, 0) != NULL) {
+            export_check_choice(in, ex, UINT32_C(1) << db);
+        }
+    }
     struct options wanted = *o;
     wanted.all_dbs |= !transfer_has_db(in);
     int version =
