@@ -184,6 +184,8 @@ static int refuse_other_formats(const struct input_stream_buffer *b,
         MAGIC("\xfd\x37zXZ", "compressed by xz; pipe it through xzcat"),
         MAGIC("BZh91AY&SY", "compressed by bzip2; pipe it through bzcat"),
         MAGIC("\x04\x22\x4d\x18", "compressed by LZ4; pipe it through lz4cat"),
+        MAGIC("VCS\1", "compressed by Valkey; set its rdbcompression to yes, "
+                       "and save again (an AOF with BGREWRITEAOF)"),
         MAGIC("\x1f\x8b\x08", "compressed twice; pipe it through zcat"),
         {NULL, 0, NULL}};
     enum { TAR_MAGIC_AT = 257, TAR_NAME_END = 99 };

@@ -6,6 +6,7 @@
 #include <sys/types.h>
 
 #include "cli/data/fetch.h"
+#include "cli/data/repeats.h"
 
 enum { READING_PAGE_MAX = 1000 };
 
@@ -21,6 +22,7 @@ struct reading {
     bool is_large; /* the key is huge, or too large for DUMP */
     bool is_draft; /* the output is dropped unless it is exact */
     bool is_inexact;
+    struct repeats scanned; /* the names that a Redis has returned so far */
     struct bytes *pairs;
     size_t pairs_capacity;
 };

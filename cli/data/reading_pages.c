@@ -8,6 +8,7 @@
 #include "node/resp/number.h"
 #include "node/store/store.h"
 #include "util/array.h"
+#include "util/checksum.h"
 
 enum { PAGES_PER_CHECK = 32 }; /* then a draft compares the length again */
 
@@ -194,6 +195,20 @@ static void show_key(const struct reading *r, char out[FETCH_SHOWN_MAX])
     err_escape(out, FETCH_SHOWN_MAX, r->writer->key.data, r->writer->key.size);
 }
 
+/* ZSCAN of Redis 8.12 repeats members even if the key does not change. After a
+ * collision of hashes, the count of elements shows that one is missing. */
+static bool is_repeated(struct reading *r, struct bytes name)
+{
+    int rc = r->scanned.is_unbounded
+                 ? repeats_add(&r->scanned, checksum(name.data, name.size, 0))
+                 : REPEAT_NONE;
+
+    if (rc < 0) {
+        fetch_fail(r->fetch, rc, "out of memory");
+    }
+    return rc != REPEAT_NONE;
+}
+
 /* Write a page of a hash, set or sorted set. times may be NULL. */
 static void emit_page(struct reading *r, const redisReply *page,
                       const redisReply *times)
@@ -203,6 +218,9 @@ static void emit_page(struct reading *r, const redisReply *page,
 
     for (size_t i = 0; i < size_of(page); i += step) {
         struct rdb_part part = {.name = text_of(at(r, page, i))};
+        if (is_repeated(r, part.name)) {
+            continue;
+        }
         if (kind == RDB_HASH) {
             part.value = text_of(at(r, page, i + 1));
         } else if (kind == RDB_ZSET &&
@@ -238,6 +256,7 @@ static void read_scanned(struct reading *r, const char *pattern)
     uint64_t n_pages = 0;
 
     memcpy(r->cursor, "0", 2);
+    r->scanned.is_unbounded = r->fetch->client->info.node_id == 0;
     while ((reply = read_page(r, pattern, &times)) != NULL) {
         emit_page(r, at(r, reply, 1), times);
         freeReplyObject(times);
@@ -249,6 +268,7 @@ static void read_scanned(struct reading *r, const char *pattern)
         }
         count_page(r, &n_pages);
     }
+    repeats_close(&r->scanned);
 }
 
 /* Read a sorted set by score. Only a draft may do so: a change shifts the

@@ -42,20 +42,21 @@ static int grow(struct repeats *r)
 
 int repeats_add(struct repeats *r, uint64_t hash)
 {
+    bool has_space = r->is_unbounded || r->n_keys < REPEATS_KEYS_MAX;
+
     hash += hash == 0;
     if (hash == r->previous) {
         return REPEAT_PREVIOUS;
     }
     r->previous = hash;
-    if (r->n_keys < REPEATS_KEYS_MAX && 2 * r->n_keys >= r->n_slots &&
-        grow(r) != 0) {
+    if (has_space && 2 * r->n_keys >= r->n_slots && grow(r) != 0) {
         return ERR_NOMEM;
     }
     uint64_t *slot = find(r, hash);
     if (*slot == hash) {
         return REPEAT_EARLIER;
     }
-    if (r->n_keys < REPEATS_KEYS_MAX) {
+    if (has_space) {
         *slot = hash;
         r->n_keys++;
     }

@@ -7,6 +7,7 @@
 #ifndef CLI_DATA_REPEATS_H
 #define CLI_DATA_REPEATS_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -19,6 +20,7 @@ struct repeats {
     uint64_t *slots; /* open addressing; 0 is a free slot */
     size_t n_slots, n_keys;
     uint64_t previous;
+    bool is_unbounded; /* set by the caller: compare with all earlier keys */
 };
 
 /* Add the hash of the next key. Returns an enum repeat. Errors: ERR_NOMEM. */

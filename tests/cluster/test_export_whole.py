@@ -176,21 +176,16 @@ class Export(unittest.TestCase):
         redis.call('CLUSTER', 'ADDSLOTSRANGE', 8001, 16383)
         self.assertEqual(self.keys(at=at), [(None, 'k')])
 
-    def test_set_members_that_expire_need_partial(self):
-        """Debian's Redis lacks SPEXPIRETIME, so a proxy answers it."""
-        redis = self.start_redis('members')
-        redis.call('SADD', 'seen', 1, 2, 3)
-        self.assertEqual(len(self.keys(at=[redis.address])), 2)
-        times = [-1, -1, -1]
-
+    def start_proxy(self, redis, answers):
+        """Answer as a newer Redis than Debian's. `answers` maps requests to replies in Lua."""
         class Proxy(socketserver.StreamRequestHandler):
             def handle(self):
                 with socket.create_connection(('127.0.0.1', redis.port)) as server:
                     replies = server.makefile('rb')
                     while self.rfile.peek():
                         words = [read_item(self.rfile)[1] for _ in range(read_item(self.rfile)[1])]
-                        if words == b'SPEXPIRETIME seen MEMBERS 3 1 2 3'.split():
-                            words = 'EVAL', 'return {%d, %d, %d}' % tuple(times), 0
+                        if answer := answers.get(b' '.join(words)):
+                            words = 'EVAL', f'return {answer}', 0
                         server.sendall(encode(*words) + encode('ECHO', 'the end'))
                         reply = b''.join(iter(replies.readline, b'the end\r\n'))
                         self.wfile.write(reply.removesuffix(b'$7\r\n'))
@@ -198,11 +193,26 @@ class Export(unittest.TestCase):
         proxy = self.enterContext(socketserver.ThreadingTCPServer(('127.0.0.1', 0), Proxy))
         threading.Thread(target=proxy.serve_forever).start()
         self.addCleanup(proxy.shutdown)
-        at = ['127.0.0.1:%d' % proxy.server_address[1]]
-        self.assertEqual(len(self.keys(at=at)), 2)
-        times[1] = 7258118400000
+        return ['127.0.0.1:%d' % proxy.server_address[1]]
+
+    def test_set_members_that_expire_need_partial(self):
+        redis = self.start_redis('members')
+        redis.call('SADD', 'seen', 1, 2, 3)
+        request, answers = b'SPEXPIRETIME seen MEMBERS 3 1 2 3', {}
+        at = self.start_proxy(redis, answers)
+        for answers[request] in None, '{-1, -1, -1}':
+            self.assertEqual(len(self.keys(at=at)), 2)
+        answers[request] = '{-1, 7258118400000, -1}'
         self.assertIn('["1","2","3"]', self.check_needs_partial(
             'all.jsonl', "1 members of sets, such as 'seen'", at=at))
+
+    def test_members_that_a_scan_repeats_are_written_once(self):
+        redis = self.start_redis('repeats')
+        redis.call('ZADD', 'z', 0, 'a', 0, 'b', 0, 'c')
+        at = self.start_proxy(redis, {b'ZSCAN z 0 COUNT 1000': '{"7", {"a", "1", "b", "2"}}',
+                                      b'ZSCAN z 7 COUNT 1000': '{"0", {"c", "3", "a", "1"}}'})
+        self.assertEqual(json.loads(self.ctl('export --match z', at=at))['value'],
+                         [['a', 1], ['b', 2], ['c', 3]])
 
     def test_redis_without_pexpiretime_keeps_its_expiry_times(self):
         redis = self.start_redis('old', '--rename-command', 'PEXPIRETIME', '')

@@ -439,9 +439,13 @@ class Import(unittest.TestCase):
             self.check(rdb(string(b'a', b'1'), magic=magic) + commands('SET b 2'), BOTH)
 
     def test_unknown_command_names_its_key(self):
+        self.check_refused(commands('SELECT 0', 'ARSET row 0 x'), "key 'row'")
         data = commands('SELECT 0', 'SET a 1', 'SADD s m', 'SPEXPIREAT s 7258118400000 MEMBERS 1 m')
         self.check_refused(data, "SPEXPIREAT.*key 's'.*BGREWRITEAOF")
         self.check(data, {b'a': b'1'}, '--partial', note='SPEXPIREAT')
+
+    def test_compressed_file_of_valkey_is_named(self):
+        self.check_refused(b'VCS\1\1\0\1\4"M\x18' + bytes(30), 'rdbcompression', name='dump.rdb')
 
     def test_short_trailer_of_a_listpack_is_never_misread(self):
         for size in 16378, 2097146:
