@@ -5,9 +5,6 @@
 #include <stdio.h>
 
 #include "gateway/logic/state.h"
-#include "util/number.h"
-
-enum { RESERVE_FACTOR = 8 };
 
 void input_init(struct caller *c)
 {
@@ -111,30 +108,16 @@ static void take_buffered(struct caller *c)
     buffer_shrink(&c->input.buffer);
 }
 
-/* Reserve space for an argument that has begun, because growing copies it. The
- * bytes that have arrived limit that space, whatever size is announced. */
-static void keep(struct caller *c, struct bytes data)
-{
-    struct buffer *b = &c->input.buffer;
-    size_t size = buffer_size(b) + data.size;
-    size_t wanted =
-        number_min(resp_wanted(&c->input.parser), RESERVE_FACTOR * size);
-
-    if (wanted > size && size > b->capacity) {
-        (void)buffer_reserve(b, wanted - buffer_size(b));
-    }
-    buffer_append(b, data.data, data.size);
-}
-
 void input_add(struct caller *c, struct bytes data)
 {
     if (!ending_takes_requests(c)) {
         ending_drain(c);
     }
     if (buffer_size(&c->input.buffer) == 0 && !c->input.buffer.failed) {
-        keep(c, bytes_after(data, take_requests(c, data)));
+        data = bytes_after(data, take_requests(c, data));
+        buffer_append(&c->input.buffer, data.data, data.size);
     } else {
-        keep(c, data);
+        buffer_append(&c->input.buffer, data.data, data.size);
         if (!c->input.buffer.failed) {
             take_buffered(c);
         }

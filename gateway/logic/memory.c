@@ -6,6 +6,7 @@
 
 #include "gateway/logic/state.h"
 #include "node/command/channels.h"
+#include "util/memory.h"
 #include "util/number.h"
 
 #define REFUSAL                                                                \
@@ -15,12 +16,22 @@
 enum {
     SMALL_BYTES = 32 * 1024,    /* too little to be worth an error */
     SHED_BYTES_MIN = 16 * 1024, /* of a request that is refused */
+    PAGE_SHARE = 64,            /* see input_bytes */
     TRAFFIC_SHARE = 8 /* requests and replies keep an eighth of the limit */
 };
 
+/* A large buffer also holds the rest of its last large page. That counts only
+ * up to a small part of the limit, so that a single request can nearly fill it.
+ */
 static uint64_t input_bytes(const struct caller *c)
 {
-    return buffer_size(&c->input.buffer) + resp_memory(&c->input.parser);
+    const struct buffer *b = &c->input.buffer;
+    uint64_t rest = b->capacity >= MEMORY_LARGE_BYTES
+                        ? (0 - b->end) % MEMORY_LARGE_BYTES
+                        : 0;
+
+    return buffer_size(b) + resp_memory(&c->input.parser) +
+           number_min(rest, c->gateway->options.memory_max / PAGE_SHARE);
 }
 
 /* The memory of the requests that change subscriptions. */

@@ -47,11 +47,9 @@ static bool grow(struct buffer *b, size_t capacity)
     bool was_mapped = b->capacity >= BUFFER_MAPPED;
     uint8_t *base;
 
-    if (capacity >= MEMORY_LARGE_BYTES) {
-        /* End with a large page: small ones need a fault each. */
-        capacity += (0 - capacity - MEMORY_HEAD_BYTES) % MEMORY_LARGE_BYTES;
-    }
     if (capacity >= BUFFER_MAPPED) {
+        /* The kernel aligns such a size to large pages. */
+        capacity += (0 - capacity) % MEMORY_LARGE_BYTES;
         base = memory_map(was_mapped ? b->base : NULL, b->capacity, capacity);
     } else {
         base = memory_alloc(capacity);

@@ -1,5 +1,6 @@
 /* The memory limit: which client is refused or closed. */
 #include "tests/unit/gateway/logic/link_fixture.h"
+#include "util/memory.h"
 #include "util/number.h"
 
 /* A client that has sent the request, and has not read its reply of 2 MiB. */
@@ -50,6 +51,32 @@ test_gateway_small_producers_are_refused_before_a_worker(void **state)
     assert_false(caller_is_finished(worker));
     assert_int_equal(gateway->stats.n_closed, 0);
     assert_in_range(gateway->stats.n_memory_refusals, 100, 200);
+}
+
+static void test_gateway_large_reply_takes_what_it_counts(void **state)
+{
+    struct caller *c;
+
+    (void)state;
+    gateway->options.memory_max = 64 << 20;
+    put_status(0, LEADS, 1);
+    c = open_stalled("LPOP q\n");
+    assert_in_range(caller_output(c)->capacity, MEMORY_LARGE_BYTES,
+                    gateway->memory.bytes + 4096);
+}
+
+static void test_gateway_unfinished_request_counts_large_pages(void **state)
+{
+    static const uint8_t part[64 * 1024];
+    struct caller *c = open_client("*2\r\n$4\r\nECHO\r\n$8000000\r\n");
+
+    (void)state;
+    gateway->options.memory_max = 128 << 20;
+    while (c->input.buffer.capacity < MEMORY_LARGE_BYTES) {
+        caller_input(c, (struct bytes){part, sizeof part});
+    }
+    assert_in_range(buffer_size(&c->input.buffer), 1 << 20, 3 << 19);
+    assert_in_range(gateway->memory.bytes, 2 << 20, 5 << 19);
 }
 
 static void test_gateway_unsent_call_above_the_limit_is_rejected(void **state)
@@ -331,6 +358,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(test_gateway_worker_is_closed_only_after_a_long_stall),
         TEST(test_gateway_small_producers_are_refused_before_a_worker),
+        TEST(test_gateway_large_reply_takes_what_it_counts),
+        TEST(test_gateway_unfinished_request_counts_large_pages),
         TEST(test_gateway_unsent_call_above_the_limit_is_rejected),
         TEST(test_gateway_memory_limit_spares_writes_in_progress),
         TEST(test_gateway_large_transactions_are_restored_in_turn),

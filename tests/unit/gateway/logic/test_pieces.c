@@ -157,7 +157,7 @@ static void test_gateway_announced_argument_reserves_little(void **state)
     (void)state;
     assert_in_range(c->input.buffer.capacity, 1, 1024);
     caller_input(c, (struct bytes){part, sizeof part});
-    assert_in_range(c->input.buffer.capacity, 8 * sizeof part, 9 * sizeof part);
+    assert_in_range(c->input.buffer.capacity, sizeof part, 2 * sizeof part);
 }
 
 int main(void)
