@@ -40,7 +40,7 @@ bool meaning_is_verb(const struct verb_table *table, const struct words *w,
         return false;
     }
     for (int i = n_named; i < w->n_words; i++) {
-        if (command_line_is_option(verb, w->words, w->n_words, i)) {
+        if (!w->is_quoted[i] && option_has_form(w->words[i])) {
             return true;
         }
     }

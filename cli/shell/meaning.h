@@ -2,10 +2,10 @@
  * effects.
  *
  * Some words are both: get, del, incr, scan, watch, exec and config. Such a
- * line counts as the verb if it has an option of the verb, or if only the verb
- * accepts its arguments. `config get`, `config set` and `subscribe` count as
- * verbs too. A name in capitals always means the Redis command, and so does a
- * line without an option inside a transaction. */
+ * line counts as the verb if it has an option (option_has_form), or if only the
+ * verb accepts its arguments. `config get`, `config set` and `subscribe` count
+ * as verbs too. A name in capitals always means the Redis command, and so does
+ * a line without an option inside a transaction. */
 #ifndef CLI_SHELL_MEANING_H
 #define CLI_SHELL_MEANING_H
 

@@ -470,6 +470,7 @@ static int run_verb(struct shell *p, struct words *w)
 {
     static struct invocation in; /* large */
     char *argv[WORDS_MAX + 2] = {(char *)"concordctl"};
+    bool is_quoted[WORDS_MAX + 1] = {false};
     struct err_info info = {0, ""};
     for (int i = 0; i < w->n_words; i++) {
         if (strlen(w->words[i]) != w->sizes[i]) {
@@ -477,9 +478,11 @@ static int run_verb(struct shell *p, struct words *w)
                                   "command, such as SET");
         }
         argv[i + 1] = w->words[i];
+        is_quoted[i + 1] = w->is_quoted[i];
     }
     in.table = p->in->table;
-    int rc = command_line_parse(&in, w->n_words + 1, argv, &info);
+    int rc =
+        command_line_parse_quoted(&in, w->n_words + 1, argv, is_quoted, &info);
     if (rc == ERR_EXISTS) {
         command_line_print_help(stdout, &in);
         return EXIT_CODE_OK;
@@ -508,7 +511,7 @@ static int run_help(struct shell *p, struct words *w)
     }
     puts("Type a Redis command (set key \"a value\") or a verb of concordctl\n"
          "(status, leader transfer). If a name is both, the verb is used when\n"
-         "the line has one of its options, or arguments that only the verb "
+         "the line has an option, or arguments that only the verb "
          "takes.\n"
          "config get and config set act on all nodes. A name in capitals is\n"
          "always the Redis command.\n\n"
@@ -538,7 +541,8 @@ static int run_words(struct shell *p, struct words *w)
     }
     /* A plain `put` is a SET, which can be queued. */
     if (p->multi && strcmp(first, "put") == 0 && w->n_words == 3 &&
-        w->words[1][0] != '-' && w->words[2][0] != '-') {
+        (w->is_quoted[1] || w->words[1][0] != '-') &&
+        (w->is_quoted[2] || w->words[2][0] != '-')) {
         memcpy(w->words[0], "SET", 3);
     }
     return meaning_is_verb(&p->in->table, w, p->multi || p->aborted)

@@ -10,6 +10,10 @@
  * given. */
 int command_line_parse(struct invocation *in, int argc, char **argv,
                        struct err_info *info);
+/* The same for a line of the shell: argv[i] is never an option if is_quoted[i].
+ */
+int command_line_parse_quoted(struct invocation *in, int argc, char **argv,
+                              const bool *is_quoted, struct err_info *info);
 
 /* Check options and arguments against in->verb, also with effect.h and
  * ephemeral.h. Errors: ERR_INVALID. */
@@ -21,14 +25,10 @@ bool command_line_fits(const struct verb *verb, int n_args);
 /* The options that a verb takes, including those of every verb. */
 struct option_set command_line_options(const struct verb *verb);
 
-/* Whether the verb would take words[at] as one of its options. */
-bool command_line_is_option(const struct verb *verb, char *const *words,
-                            int n_words, int at);
-
-/* Check a Redis command for words that look like options: "DEL k --dry-run" can
- * mean one key or two, and a wrong guess loses data. Such a word is data only
- * if it is quoted, or follows "--". is_quoted can be NULL. Returns the position
- * of that "--", which must not be sent, or 0. Errors: ERR_INVALID. */
+/* Check a Redis command for words with the form of an option: "DEL k --dry-run"
+ * can mean one key or two, and a wrong guess loses data. Such a word is data
+ * only if it is quoted, or follows "--". is_quoted can be NULL. Returns the
+ * position of that "--", which must not be sent, or 0. Errors: ERR_INVALID. */
 int command_line_check_data(char *const *words, const bool *is_quoted,
                             int n_words, struct err_info *info);
 

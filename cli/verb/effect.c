@@ -32,28 +32,11 @@ void effect_warn_literal(const struct invocation *in)
     }
 }
 
-/* The values are not printed, because a URL can have a password. */
-static void warn_overridden(const struct options *o)
-{
-    for (int id = 0; id < OPTION_N; id++) {
-        if (o->overridden.has[id]) {
-            verb_fail(0,
-                      "warning: --%s has different values, and only the last "
-                      "is used%s",
-                      option_name((enum option_id)id),
-                      id == OPTION_ENDPOINTS
-                          ? "; to use several nodes, separate them with commas"
-                          : "");
-        }
-    }
-}
-
 void effect_check(const struct invocation *in)
 {
     static const struct option_set output = {OPTION(OUTPUT)};
     struct option_set connection = {OPTION(ENDPOINTS), OPTION(DIRECT)};
     const struct options *o = &in->options;
-    warn_overridden(o);
     if (in->verb->connects != NULL && !in->verb->connects(in)) {
         option_set_add(&connection, &option_credentials);
         effect_warn(in, &connection, "here, because no node is contacted");

@@ -5,7 +5,7 @@
 
 #include "cli/verb/verb.h"
 
-/* Warn of overridden values, and of options that the other options disable. */
+/* Warn of options that the other options disable. */
 void effect_check(const struct invocation *in);
 
 /* Warn of each given option of the set. The reason follows "has no effect". */

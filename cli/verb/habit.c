@@ -115,32 +115,6 @@ static const struct habit *find_option(const char *word)
     return NULL;
 }
 
-bool habit_is_option(const char *word)
-{
-    return word[0] == '-' && find_option(word) != NULL;
-}
-
-bool habit_is_any_option(const char *word)
-{
-    /* The other options of redis-cli, but for the numbers -2 and -3. */
-    static const char others[] =
-        " -s -t -r -i -X -d -D --askpass --cacertdir --insecure --tls-ciphers"
-        " --tls-ciphersuites --no-raw --quoted-input --csv --quoted-json"
-        " --show-pushes --latency-history --latency-dist --lru-test --replica"
-        " --slave --functions-rdb --pipe-timeout --bigkeys --memkeys"
-        " --memkeys-samples --keystats --keystats-samples --cursor --top"
-        " --hotkeys --quoted-pattern --intrinsic-latency --eval --ldb"
-        " --ldb-sync-mode --cluster --verbose ";
-    char padded[32];
-    if (word[0] != '-' || word[strcspn(word, " =")] == ' ') {
-        return false;
-    }
-    (void)snprintf(padded, sizeof padded, " %.*s ", (int)strcspn(word, "="),
-                   word);
-    return option_find(word) >= 0 || find_option(word) != NULL ||
-           strstr(others, padded) != NULL;
-}
-
 int habit_take(struct habits *h, struct options *o, char **args, int n_args,
                int at, struct err_info *info)
 {
@@ -171,12 +145,19 @@ int habit_take(struct habits *h, struct options *o, char **args, int n_args,
     if (equals == NULL && at + 1 == n_args) {
         return err_set(info, ERR_INVALID, "%s needs a value", habit->theirs);
     }
-    char *ours[] = {(char *)habit->ours,
-                    equals != NULL ? equals + 1 : args[at + 1]};
-    if (habit->kind != RENAMED) {
-        *fields[habit->kind] = ours[1];
-    } else if (option_take(o, ours, 2, 0, info) < 0) {
-        return ERR_INVALID;
+    const char *value = equals != NULL ? equals + 1 : args[at + 1];
+    if (habit->kind == RENAMED) {
+        if (option_give(o, (enum option_id)option_find(habit->ours), value,
+                        info) != 0) {
+            return ERR_INVALID;
+        }
+    } else if (*fields[habit->kind] == NULL ||
+               strcmp(*fields[habit->kind], value) == 0) {
+        *fields[habit->kind] = value;
+    } else {
+        return err_set(info, ERR_INVALID,
+                       "%s is given twice with different values; give only one",
+                       habit->theirs);
     }
     return equals != NULL ? 1 : 2;
 }

@@ -17,11 +17,6 @@ struct habits {
  * "get --prefix"; NULL if there is none. second can be NULL. */
 const char *habit_advice(const char *first, const char *second);
 
-/* Whether habit_take knows the word. */
-bool habit_is_option(const char *word);
-/* Whether the word is an option of concordctl, of redis-cli or of the table. */
-bool habit_is_any_option(const char *word);
-
 /* Like option_take, but the options of other tools come first.
  * No message has a password. */
 int habit_take(struct habits *h, struct options *o, char **args, int n_args,

@@ -1,6 +1,7 @@
 /* Options of concordctl; see option.h. */
 #include "cli/verb/option.h"
 
+#include <ctype.h>
 #include <stddef.h>
 #include <string.h>
 
@@ -46,6 +47,32 @@ const char *option_value(enum option_id id)
 bool option_is_choice(enum option_id id)
 {
     return specs[id].type == CHOICE;
+}
+
+/* The size of the hyphen, typographic dash or minus sign that begins the text;
+ * 0 if there is none. */
+static size_t dash_size(const char *text)
+{
+    enum { UTF8_SIZE = 3 };
+    static const char dashes[] =
+        "\u2010\u2011\u2012\u2013\u2014\u2015\u2212\ufe63\uff0d";
+    for (const char *at = dashes; *at != '\0'; at += UTF8_SIZE) {
+        if (strncmp(text, at, UTF8_SIZE) == 0) {
+            return UTF8_SIZE;
+        }
+    }
+    return text[0] == '-';
+}
+
+bool option_has_form(const char *word)
+{
+    const char *name = word;
+    while (dash_size(name) > 0) {
+        name += dash_size(name);
+    }
+    size_t size = strcspn(name, "=");
+    return name > word && isalpha((unsigned char)name[0]) &&
+           strcspn(name, " \t\r\n") >= size && (size == 1 || name > word + 1);
 }
 
 int option_find(const char *word)
@@ -139,10 +166,8 @@ static bool has_same_value(const struct options *a, const struct options *b,
                : memcmp(x, y, sizes[spec->type]) == 0;
 }
 
-/* Set the value. Add it to the option's list, or note that it replaces another.
- */
-static int add_value(struct options *o, int id, const char *value,
-                     struct err_info *info)
+int option_give(struct options *o, enum option_id id, const char *value,
+                struct err_info *info)
 {
     const struct options before = *o;
     struct option_list *list = id == OPTION_MATCH     ? &o->matches
@@ -150,16 +175,26 @@ static int add_value(struct options *o, int id, const char *value,
                                                       : NULL;
     int rc = option_set_value(o, &specs[id], value, info);
     o->seen.has[id] = true;
-    if (list == NULL) {
-        o->overridden.has[id] |=
-            before.seen.has[id] && !has_same_value(&before, o, &specs[id]);
-    } else if (list->n_items < OPTION_VALUES_MAX) {
-        list->items[list->n_items++] = value;
-    } else {
-        rc = err_set(info, ERR_INVALID, "--%s is given more than %d times",
-                     names[id], OPTION_VALUES_MAX);
+    if (rc != 0) {
+        return rc;
     }
-    return rc;
+    if (list == NULL) {
+        /* The values are not printed, because a URL can have a password. */
+        return !before.seen.has[id] || has_same_value(&before, o, &specs[id])
+                   ? 0
+                   : err_set(info, ERR_INVALID,
+                             "--%s is given twice with different values; %s",
+                             names[id],
+                             id == OPTION_ENDPOINTS
+                                 ? "give it once, with commas between the nodes"
+                                 : "give only one");
+    }
+    if (list->n_items == OPTION_VALUES_MAX) {
+        return err_set(info, ERR_INVALID, "--%s is given more than %d times",
+                       names[id], OPTION_VALUES_MAX);
+    }
+    list->items[list->n_items++] = value;
+    return 0;
 }
 
 int option_take(struct options *o, char **args, int n_args, int at,
@@ -178,16 +213,20 @@ int option_take(struct options *o, char **args, int n_args, int at,
         value++;
     } else if (spec->type == FLAG) {
         value = "yes";
-    } else if (at + 1 < n_args && (strncmp(args[at + 1], "--", 2) != 0 ||
-                                   option_find(args[at + 1]) < 0)) {
-        /* If $DIR is unset, "--data-dir $DIR --dry-run" must not write. */
-        value = args[at + 1];
-        used = 2;
-    } else {
+    } else if (at + 1 == n_args) {
         return err_set(info, ERR_INVALID, "--%s needs a value: %s", spec->name,
                        spec->value);
+    } else if (option_has_form(args[at + 1])) {
+        /* If $DIR is unset, "--data-dir $DIR --dry-run" must not write. */
+        return err_set(info, ERR_INVALID,
+                       "--%s needs a value: %s; if the next word is that "
+                       "value, write --%s=VALUE",
+                       spec->name, spec->value, spec->name);
+    } else {
+        value = args[at + 1];
+        used = 2;
     }
-    int rc = add_value(o, id, value, info);
+    int rc = option_give(o, (enum option_id)id, value, info);
     return rc != 0 ? rc : used;
 }
 

@@ -14,7 +14,7 @@ import unittest
 import xml.etree.ElementTree as tree
 from pathlib import Path
 
-from testbed import WAIT_S, Cluster, Ctl, Gateway, until
+from testbed import WAIT_S, Cluster, Ctl, Gateway, last_values, until
 
 BENCH = Path(sys.argv.pop(1)).resolve()
 CTL = BENCH.with_name('concordctl')
@@ -50,7 +50,7 @@ class Running(unittest.TestCase):
 
     def begin(self, *options, env=None):
         bench = self.enterContext(subprocess.Popen(
-            [BENCH, *LOAD, *options], env=env or self.env, text=True,
+            [BENCH, *last_values([*LOAD, *options])], env=env or self.env, text=True,
             stdout=subprocess.PIPE, stderr=subprocess.PIPE))
         self.addCleanup(bench.kill)
         return bench
@@ -201,6 +201,9 @@ class Running(unittest.TestCase):
 
     def test_host_after_h_is_rejected(self):
         self.finish(self.begin('-h', '127.0.0.1'), 2, 'is not an option')
+
+    def test_option_with_two_values_is_rejected(self):
+        self.finish(self.begin('--duration=1ms', '--seed=1', '--seed=2'), 2, '--seed is given twice')
 
     def test_examples_of_the_help_succeed(self):
         examples = re.findall(r'^  concordkv-bench -e 127.0.0.1:7001 (.*)',

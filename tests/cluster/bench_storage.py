@@ -11,6 +11,8 @@ import tempfile
 import unittest
 from pathlib import Path
 
+from testbed import last_values
+
 BENCH = Path(sys.argv.pop(1)).resolve()
 ROOT = Path(__file__).resolve().parents[2]
 
@@ -21,8 +23,9 @@ class Storage(unittest.TestCase):
 
     def run_bench(self, *options, codes=(0,), cluster='local', **variables):
         done = subprocess.run(
-            [BENCH, '--cluster', cluster, '--rate', '200', '--keys', '50', '--warm-up', '0',
-             '--hold', '0', '--gap', '300ms', '--timeout', '60s', '--out', self.out, *options],
+            [BENCH, *last_values(
+                ['--cluster', cluster, '--rate', '200', '--keys', '50', '--warm-up', '0',
+                 '--hold', '0', '--gap', '300ms', '--timeout', '60s', '--out', self.out, *options])],
             env={**os.environ, 'CONCORDKV_BOOTSTRAP_WAIT_MS': '0', 'CONCORDKV_PASSWORD': 'sesame',
                  **variables},
             text=True, capture_output=True, timeout=280)

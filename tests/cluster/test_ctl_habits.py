@@ -62,36 +62,36 @@ class Habits(unittest.TestCase):
     def test_released_lines_keep_their_meaning(self):
         for line in '-h get', 'get -h', 'get k -h':
             self.assertEqual(self.ctl(line), self.ctl('get --help'))
-        for line in '-h', '-h local', '-h help':
+        for line in '-h', '-h local':
             self.assertEqual(self.ctl(line), self.ctl('--help'))
         self.assertEqual(self.keys('user:*'), ['user:*x'])
         self.ctl('del', code=2)
 
     def test_misplaced_host_is_no_successful_write(self):
-        for line in '-p 1 set k v -h backup', 'set k v -h backup', 'put k v -h host', '-h set k v':
+        for line in '-p 1 set k v -h backup', 'set k v -h backup', 'put k v -h host':
             self.assertIn('--endpoints', self.ctl(line, code=2))
+        self.assertIn('unknown verb', self.ctl('-h set k v', code=2))
 
     def test_option_with_a_typographic_dash_deletes_nothing(self):
         for option in ('\u2014dry-run', '\u2013db=1', '\u2013n 3', '\u2013e host', '\u2013-db 1',
                        '-\u2013db 1', '\u2212\u2212dry-run', '\u2014password=sesame',
-                       '\u2013dry\u2013run', '--dry\u2011run', '\uff0dn 3'):
+                       '\u2013dry\u2013run', '\u2014dryrun', '\uff0dn 3'):
             for errors in (self.ctl(f'del other {option}', code=2),
                            self.ctl(f'exec del other {option}', code=2),
                            self.ctl('shell', data=f'DEL other {option}\n', code=2)):
                 self.assertIn('needs hyphens', errors)
                 self.assertNotIn('sesame', errors)
         self.assertIn('quote it', self.ctl('shell', data='ECHO \u2014db\n', code=2))
-        self.assertEqual(self.keys('--match \u2014db'), [])
+        self.assertEqual(self.keys('--match=\u2014db'), [])
         self.assertEqual(self.keys(), KEYS)
         self.assertEqual(self.ctl('exec echo -- \u2014db'), '\u2014db\n')
         self.assertIn('db', self.ctl('shell', data='ECHO "\u2014db"\n'))
-        for value in '\u2014', '\u2014word', '\u20135', '-- \u2014dry-run':
+        for value in '\u2014', '-- \u2014word', '\u20135', '-- \u2014dry-run':
             self.ctl(f'put other {value}')
             self.assertEqual(self.ctl('get other'), value.split()[-1] + '\n')
 
     def test_warning_reaches_a_pipe_with_the_result(self):
         for line, warning in (('scan o*', 'taken literally'), ('scan 0', 'not a cursor'),
-                              ('get other --db 1 --db 0', 'different values'),
                               ('get other --raw -o json', 'no effect')):
             self.assertIn(warning, self.ctl(line, stderr=subprocess.STDOUT))
 
@@ -116,7 +116,8 @@ class Habits(unittest.TestCase):
         self.assertEqual(self.ctl('get other --cacert', '', env=env), 'v\n')
 
     def test_option_after_a_command_is_rejected(self):
-        for option in '--dry-run', '-n 3', '-a=sesame', '-r 2', '-e', '--csv', '--raw', '--eval f':
+        for option in '--dry-run', '-n 3', '-a=sesame', '-r 2', '-e', '--csv', '--raw', '--eval f', \
+                '--dryrun', '-z', '--dry\u2011run':
             for line, data in ((f'exec DEL other {option}', None), (f'DEL other {option}', None),
                                ('shell', f'unlink other {option}\n'),
                                ('shell', f'MULTI\nDEL other\nDEL a {option}\nEXEC\n')):
@@ -126,8 +127,8 @@ class Habits(unittest.TestCase):
         self.assertEqual(self.keys(), KEYS)
 
     def test_option_is_data_after_two_dashes_or_in_quotes(self):
-        options = ['-n', '--dry-run', '--']
-        others = ['-1', '-2', '-inf', '-', '-@dangerous', '-z', '-s -t']
+        options = ['-n', '-z', '--dryrun', '--']
+        others = ['-1', '-2', '-inf', '-', '-@dangerous', '-s -t', '--a comment', '--5']
         for line, words, sent in (('exec -- RPUSH l', options, options),
                                   ('exec RPUSH l --', options, options),
                                   ('RPUSH l --', options, options),
@@ -139,13 +140,39 @@ class Habits(unittest.TestCase):
             self.assertEqual(self.ctl.run('shell', data=f'rpush l {words}\n').stderr, '')
             self.assertEqual(self.ctl('lpop l 100').split(), sent.split())
 
+    def test_misspelled_option_of_a_verb_deletes_nothing(self):
+        for line in 'del other --dryrun', 'del other -z', 'del user: --prefix \u2014dryrun':
+            self.ctl(line, code=2)
+            self.ctl('shell', data=line + '\n', code=2)
+        self.ctl('del other -dry-run', code=2)
+        self.assertIn('--match=VALUE', self.ctl('del --match --dryrun', code=2))
+        self.assertEqual(self.keys(), KEYS)
+
+    def test_quoted_word_of_a_verb_is_data_in_the_shell(self):
+        lines = ('put "--prefix" "--"', 'get "--prefix" --raw', 'scan --match "--p*"',
+                 'del "--prefix" user', 'MULTI', 'put "--x" "-y"', 'EXEC', 'exec DEL "--x"')
+        self.assertIn('----prefix\n', self.ctl('shell', data='\n'.join(lines) + '\n'))
+        self.assertEqual(self.keys(), KEYS)
+
+    def test_option_with_two_values_is_rejected(self):
+        port = self.node.port
+        for line in ('--db 1 flushdb --db 0', '-n 1 --db 0 flushdb', f'-p 1 -p {port} flushall',
+                     '-a sesame -a sesame2 flushall', 'del other --dry-run --dry-run=no',
+                     f'-e redis://:sesame@127.0.0.1:1 -e 127.0.0.1:{port} flushall'):
+            said = self.ctl(line, code=2, as_typed=True)
+            self.assertIn('twice with different values', said)
+            self.assertNotIn('sesame', said)
+        self.assertIn('twice', self.ctl('shell', data='del other --db 1 --db 0\n', code=2))
+        line = f'-p {port} -p {port} --timeout 60 scan --timeout 1m'
+        self.assertEqual(self.ctl(line, as_typed=True).split(), KEYS)
+
     def test_script_ends_at_a_failed_select(self):
         self.assertIn('later lines', self.ctl('shell', data='SELECT\nFLUSHDB\n', code=3))
         self.assertEqual(self.keys(), KEYS)
 
     def test_password_that_looks_like_an_option_is_not_printed(self):
         self.ctl('acl setuser dashed on >--sesame +@all')
-        done = self.ctl.run('shell', data='AUTH dashed --sesame\nACL WHOAMI\n')
+        done = self.ctl.run('shell', data='AUTH dashed "--sesame"\nACL WHOAMI\n')
         self.assertIn('dashed', done.stdout)
         self.assertNotIn('sesame', done.stdout + done.stderr)
 

@@ -60,8 +60,8 @@ class Shell(unittest.TestCase):
 
     def test_exec_sends_other_words_with_dashes(self):
         self.ctl('exec -- MSET --db 3')
-        self.ctl('exec MSET --other -1 -y --')
-        self.assertEqual(self.keys(), ['--db', '--other', '-y'])
+        self.ctl('exec MSET -@all -1 -inf --')
+        self.assertEqual(self.keys(), ['--db', '-@all', '-inf'])
 
     def test_exec_of_command_without_effect_is_rejected(self):
         for command in 'SELECT 3', 'multi', 'WATCH k':

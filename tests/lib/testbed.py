@@ -212,12 +212,28 @@ class DelayedPort(contextlib.AbstractContextManager):
             sink.shutdown(socket.SHUT_RDWR)
 
 
+def last_values(words):
+    """Keep only the last value of each option that tests give a default. concordctl and
+    concordkv-bench refuse two different ones."""
+    preset = ('--timeout --endpoints --output --db --dir --user --password-file --cacert --every '
+              '--exec --copy-to --data-dir --cluster-name --initial-cluster --cluster --rate '
+              '--keys --connections --warm-up --hold --gap --out').split()
+    words, places, dropped = [*map(str, words)], {}, set()
+    for i, word in enumerate(words[:words.index('--')] if '--' in words else words):
+        name = {'-e': '--endpoints', '-o': '--output'}.get(word, word.split('=')[0])
+        if name in preset:
+            dropped.update(places.get(name, ()))
+            places[name] = [i] if '=' in word else [i, i + 1]
+    return [word for i, word in enumerate(words) if i not in dropped]
+
+
 class Ctl:
     """Runs concordctl. The first word of a call is split at spaces; the others stay as they are.
 
     `at` gives the endpoints: nodes or addresses. `env` adds variables. Other keywords go to
     Popen: stderr=subprocess.STDOUT joins the two outputs, and text=False gives bytes. The
-    words and keywords of the constructor apply to each call."""
+    words and keywords of the constructor apply to each call. A later option replaces an earlier
+    one (see last_values), unless as_typed=True."""
 
     def __init__(self, program, *words, **how):
         self.program, self.words, self.how = program, words, how
@@ -228,6 +244,7 @@ class Ctl:
                'text': True, **self.how, **how}
         at = ','.join(getattr(node, 'address', node) for node in how.pop('at', ()))
         words = [*self.words, *(['--endpoints', at] if at else []), *line.split(), *words]
+        words = words if how.pop('as_typed', False) else last_values(words)
         how['env'] = {**os.environ, **how.get('env', {})}
         if line.startswith('local up'):
             self.register_logs(words, how['env'], how.get('cwd'))

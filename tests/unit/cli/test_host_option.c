@@ -74,21 +74,16 @@ static void test_host_option_mistyped_command_is_rejected(void **state)
     }
 }
 
-static void test_host_option_before_one_call_asks_for_help(void **state)
+static void test_host_option_before_only_a_verb_asks_for_help(void **state)
 {
     (void)state;
-    static const char *const calls[] = {
-        "cluster",   "cluster info", "CONFIG RESETSTAT",
-        "get --raw", "local",        "local status --dir get"};
     for (size_t i = 0; i < verb_table.n_rows; i++) {
         assert_int_equal(parse("-h HOST", verb_table.rows[i].name), ERR_EXISTS);
         assert_ptr_equal(in.verb, &verb_table.rows[i]);
     }
-    for (size_t i = 0; i < sizeof calls / sizeof *calls; i++) {
-        if (parse("-h HOST", calls[i]) != ERR_EXISTS) {
-            fail_msg("'-h %s' prints no help", calls[i]);
-        }
-    }
+    assert_int_equal(parse("-h HOST", "local"), ERR_EXISTS);
+    assert_int_equal(parse("-h HOST info", "cluster"), 0);
+    assert_string_equal(in.options.endpoints, "cluster:6379");
 }
 
 /* As from "-h $UNSET set k v". */
@@ -108,7 +103,7 @@ int main(void)
         cmocka_unit_test(
             test_host_option_name_of_any_verb_or_command_is_a_host),
         cmocka_unit_test(test_host_option_mistyped_command_is_rejected),
-        cmocka_unit_test(test_host_option_before_one_call_asks_for_help),
+        cmocka_unit_test(test_host_option_before_only_a_verb_asks_for_help),
         cmocka_unit_test(test_host_option_before_arguments_is_rejected),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,22 +1,18 @@
 /* Repeats each option of each verb: no value may be dropped in silence. */
 #include "tests/unit/cli/printed.h"
 
-#include <sys/mman.h>
-#include <unistd.h>
-
 #include "cli/verb/command_line.h"
 #include "cli/verb_table.h"
 
 static struct invocation in;
-static char warnings[4096];
+static struct err_info refusal;
 
 /* Parse the verb with the option twice, and as many arguments as it needs. */
-static void parse(const struct verb *verb, const char *name, const char *first,
-                  const char *second)
+static int parse(const struct verb *verb, const char *name, const char *first,
+                 const char *second)
 {
     static char line[256];
     static char *argv[16];
-    struct err_info info = {0, ""};
     int argc = 0;
     snprintf(line, sizeof line, "concordctl --%s=%s %s --%s=%s", name, first,
              verb->name, name, second);
@@ -31,18 +27,8 @@ static void parse(const struct verb *verb, const char *name, const char *first,
         argv[argc++] = (char *)"--";
         argv[argc++] = (char *)"x";
     }
-    int saved = dup(STDERR_FILENO), fd = memfd_create("stderr", 0);
-    dup2(fd, STDERR_FILENO);
     in.table = verb_table;
-    int rc = command_line_parse(&in, argc, argv, &info);
-    dup2(saved, STDERR_FILENO);
-    memset(warnings, 0, sizeof warnings);
-    assert_true(pread(fd, warnings, sizeof warnings - 1, 0) >= 0);
-    close(saved);
-    close(fd);
-    if (rc != 0) {
-        fail_msg("%s --%s: %s", verb->name, name, info.message);
-    }
+    return command_line_parse(&in, argc, argv, &refusal);
 }
 
 static void check_option(const struct verb *verb, enum option_id id)
@@ -54,23 +40,23 @@ static void check_option(const struct verb *verb, enum option_id id)
             sscanf(value == NULL ? "no|yes" : value, "%31[^|]|%31[^|]", a, b),
             2);
     }
-    snprintf(expected, sizeof expected, "--%s has different values", name);
-    parse(verb, name, a, a);
-    assert_null(strstr(warnings, expected));
-    parse(verb, name, a, b);
+    snprintf(expected, sizeof expected, "--%s is given twice", name);
+    assert_int_equal(parse(verb, name, a, a), 0);
+    int rc = parse(verb, name, a, b);
     if (id != OPTION_MATCH && id != OPTION_COMMAND) {
-        assert_non_null(strstr(warnings, expected));
+        assert_int_equal(rc, ERR_INVALID);
+        assert_non_null(strstr(refusal.message, expected));
         return;
     }
     const struct option_list *list =
         id == OPTION_MATCH ? &in.options.matches : &in.options.commands;
-    assert_null(strstr(warnings, expected));
+    assert_int_equal(rc, 0);
     assert_int_equal(list->n_items, 2);
     assert_string_equal(list->items[0], a);
     assert_string_equal(list->items[1], b);
 }
 
-static void test_verb_table_repeated_option_adds_up_or_is_reported(void **state)
+static void test_verb_table_repeated_option_adds_up_or_is_rejected(void **state)
 {
     (void)state;
     unsigned n_checked = 0;
@@ -86,15 +72,14 @@ static void test_verb_table_repeated_option_adds_up_or_is_reported(void **state)
     assert_true(n_checked > 400);
 }
 
-static void
-test_verb_table_last_endpoints_replace_those_of_an_alias(void **state)
+static void test_verb_table_second_endpoints_are_rejected(void **state)
 {
     (void)state;
-    parse(verb_find(&verb_table, "del"), "endpoints", "redis://:secret@a",
-          "b:1");
-    assert_string_equal(in.options.endpoints, "b:1");
-    assert_non_null(strstr(warnings, "commas"));
-    assert_null(strstr(warnings, "secret"));
+    assert_int_equal(parse(verb_find(&verb_table, "del"), "endpoints",
+                           "redis://:secret@a", "b:1"),
+                     ERR_INVALID);
+    assert_non_null(strstr(refusal.message, "commas"));
+    assert_null(strstr(refusal.message, "secret"));
 }
 
 static void test_verb_table_too_many_patterns_are_rejected(void **state)
@@ -113,9 +98,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(
-            test_verb_table_repeated_option_adds_up_or_is_reported),
-        cmocka_unit_test(
-            test_verb_table_last_endpoints_replace_those_of_an_alias),
+            test_verb_table_repeated_option_adds_up_or_is_rejected),
+        cmocka_unit_test(test_verb_table_second_endpoints_are_rejected),
         cmocka_unit_test(test_verb_table_too_many_patterns_are_rejected),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
