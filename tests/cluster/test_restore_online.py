@@ -300,6 +300,20 @@ class Online(unittest.TestCase):
         said = self.restore('--match', '*', '--dry-run', code=3)
         self.assertEqual((said.count('it differs'), said.count(', and more')), (20, 1))
 
+    def test_match_counts_and_names_the_keys_that_were_created_later(self):
+        node = self.start()
+        later = [f'list:new{i}' for i in range(2500)]  # several pages of SCAN
+        node.call('MSET', 'unmatched', 1, 'list:odd', 1, *(x for key in later for x in (key, 1)))
+        connect(node.port, 7)('SET', 'hash:new', 1)
+        line = 'restore --online --replace --match list:* --match hash:new', self.backup
+        done = self.cluster.ctl.run(*line)
+        self.assertIn('2501 matching keys that this state lacks stay', done.stdout)
+        self.assertEqual(re.findall("lacks it: '(.*)' in database 0", done.stderr),
+                         sorted(later)[:20])
+        self.assertEqual(node.call('EXISTS', *later), len(later))
+        result = json.loads(self.cluster.ctl(*line, '--db=0', '--dry-run', '--output=json'))
+        self.assertEqual(result['extra'], len(later))
+
     def undo(self, *words, **how):
         done = self.cluster.ctl.run('restore --online -o json --match *', self.backup,
                                     *words, **how)

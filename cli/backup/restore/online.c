@@ -12,18 +12,38 @@
 #include "cli/output/json_write.h"
 #include "util/number.h"
 
+void online_keys_add(const struct online *o, struct online_keys *keys,
+                     struct bytes key)
+{
+    char name[80];
+
+    if (keys->n_keys++ < ONLINE_NAMED_MAX) {
+        (void)snprintf(keys->names[keys->n_keys - 1], ONLINE_NAME_SIZE,
+                       "'%s' in database %u",
+                       err_escape(name, sizeof name, key.data, key.size),
+                       o->db);
+    }
+}
+
+static void name_keys(const struct online_keys *keys, const char *what)
+{
+    uint64_t n_named = number_min(keys->n_keys, ONLINE_NAMED_MAX);
+
+    for (uint64_t i = 0; i < n_named; i++) {
+        verb_fail(0, "%s: %s%s", what, keys->names[i],
+                  i + 1 == n_named && n_named < keys->n_keys ? ", and more"
+                                                             : "");
+    }
+}
+
 static void report(const struct online *o)
 {
     const struct options *options = &o->move.in->options;
     uint64_t n_keys = o->n_missing + (options->replace ? o->n_existing : 0);
-    uint64_t n_named = number_min(o->n_different, ONLINE_NAMED_MAX);
     char time[UTC_TEXT_MAX];
 
-    for (uint64_t i = 0; i < n_named; i++) {
-        verb_fail(0, "not restored, because it differs: %s%s", o->different[i],
-                  i + 1 == n_named && n_named < o->n_different ? ", and more"
-                                                               : "");
-    }
+    name_keys(&o->extra, "stays, although this state lacks it");
+    name_keys(&o->different, "not restored, because it differs");
     if (verb_wants_json(o->move.in)) {
         struct json_writer w = json_writer(stdout);
         json_open(&w, NULL, '{');
@@ -32,8 +52,9 @@ static void report(const struct online *o)
         json_uint(&w, "clock_ms", o->state.clock_ms);
         json_uint(&w, "keys", n_keys);
         json_uint(&w, "existing", o->n_existing);
-        json_uint(&w, "different", o->n_different);
+        json_uint(&w, "different", o->different.n_keys);
         json_uint(&w, "expired", o->n_expired);
+        json_uint(&w, "extra", o->extra.n_keys);
         json_bool(&w, "dry_run", options->dry_run);
         json_close(&w, '}');
         return;
@@ -42,13 +63,18 @@ static void report(const struct online *o)
            ", last write %s\n",
            options->dry_run ? "would restore" : "restored", n_keys,
            o->state.index, utc_format(time, o->state.clock_ms));
-    if (o->n_existing > o->n_different) {
-        printf("%" PRIu64 " %s\n", o->n_existing - o->n_different,
+    if (o->n_existing > o->different.n_keys) {
+        printf("%" PRIu64 " %s\n", o->n_existing - o->different.n_keys,
                options->replace ? "of them replace existing keys"
                                 : "more exist and are equal");
     }
     if (o->n_expired > 0) {
         printf("%" PRIu64 " more have expired since\n", o->n_expired);
+    }
+    if (o->extra.n_keys > 0) {
+        printf("%" PRIu64 " matching keys that this state lacks stay in the "
+               "cluster\n",
+               o->extra.n_keys);
     }
 }
 
@@ -58,7 +84,7 @@ int online_restore(const struct invocation *in)
     struct transfer *t = &o.move.transfer;
     bool is_all = in->options.match == NULL;
 
-    o.move.in = in;
+    o = (struct online){.move.in = in}; /* the shell can run several */
     transfer_init(t, "restore", in, 0);
     /* Loading takes long, so ask the cluster first. */
     int code = is_all
@@ -89,12 +115,12 @@ int online_restore(const struct invocation *in)
             verb_fail(0, "this state has no key that the cluster lacks; %s",
                       online_advise_at(&o));
         }
-        if (code == EXIT_CODE_OK && o.n_different > 0) {
+        if (code == EXIT_CODE_OK && o.different.n_keys > 0) {
             code = verb_fail(
                 in->options.partial ? EXIT_CODE_OK : EXIT_CODE_REFUSED,
                 "keys that differ from the backup stay as they are: %" PRIu64
                 "; --replace overwrites them, and --partial accepts them",
-                o.n_different);
+                o.different.n_keys);
         }
     }
     client_close(&t->client);

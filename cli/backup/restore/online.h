@@ -14,6 +14,12 @@
 
 enum { ONLINE_NAMED_MAX = 20, ONLINE_NAME_SIZE = 120, ONLINE_GROUP_MAX = 512 };
 
+/* A count of keys, with the names of the first ones. */
+struct online_keys {
+    uint64_t n_keys;
+    char names[ONLINE_NAMED_MAX][ONLINE_NAME_SIZE];
+};
+
 struct online {
     /* The connection and the IMPORT calls, shared with the migration from
      * Redis; its Redis side (`origin`) is unused. */
@@ -23,13 +29,17 @@ struct online {
     struct command_spool spool;
     unsigned db; /* of the present key */
     uint64_t n_missing, n_existing, n_expired;
-    uint64_t n_different; /* of the existing keys, without --replace */
-    char different[ONLINE_NAMED_MAX][ONLINE_NAME_SIZE]; /* the first ones */
+    struct online_keys different; /* of the existing keys, without --replace */
+    struct online_keys extra;     /* matching keys that only the cluster has */
     char advice[ERR_MESSAGE_MAX / 2];
 };
 
 /* Run the restore, and print its result or failure. */
 int online_restore(const struct invocation *in);
+
+/* Add a key of the selected database. */
+void online_keys_add(const struct online *o, struct online_keys *keys,
+                     struct bytes key);
 
 /* Print source, target, moment and the selection of keys on stderr. If --match
  * would mix two clusters, warn, and on a terminal ask the user. */

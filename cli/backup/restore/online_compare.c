@@ -263,19 +263,14 @@ int online_compare(struct online *o, const struct store_item *const *items,
 {
     struct compare c = {
         .online = o, .items = items, .reader = redisReaderCreate()};
-    char name[80];
 
     for (; c.key < n_items && c.code == EXIT_CODE_OK; c.key++) {
         probe_key(&c, items[c.key]);
     }
     flush(&c);
     for (size_t i = 0; i < n_items; i++) {
-        struct bytes key = store_item_key(items[i]);
-        if (c.differs[i] && o->n_different++ < ONLINE_NAMED_MAX) {
-            (void)snprintf(o->different[o->n_different - 1], ONLINE_NAME_SIZE,
-                           "'%s' in database %u",
-                           err_escape(name, sizeof name, key.data, key.size),
-                           o->db);
+        if (c.differs[i]) {
+            online_keys_add(o, &o->different, store_item_key(items[i]));
         }
     }
     redisReaderFree(c.reader);

@@ -7,6 +7,7 @@
 
 #include <inttypes.h>
 
+#include "cli/cluster/scan.h"
 #include "cli/data/upload.h"
 #include "cli/output/clock.h"
 #include "cli/verb/match.h"
@@ -20,19 +21,35 @@ struct group {
     const struct store_item *items[ONLINE_GROUP_MAX];
 };
 
+/* Return the client, which then uses the present database. */
+static struct client *select_database(struct online *o)
+{
+    struct client *c = &o->move.transfer.client;
+
+    if (c->db != o->db) {
+        client_disconnect(c);
+        c->db = o->db;
+    }
+    return c;
+}
+
+static bool has_expired(const struct store_item *item)
+{
+    uint64_t end_ms = store_item_end_ms(item);
+
+    return end_ms != 0 && end_ms <= moment_now_ms();
+}
+
 /* Run a transaction. The caller frees *reply, also after a failure. */
 static int transact(struct online *o, struct bytes commands, size_t n,
                     redisReply **reply)
 {
     struct transfer *t = &o->move.transfer;
 
-    if (t->client.db != o->db) {
-        client_disconnect(&t->client);
-        t->client.db = o->db;
-    }
     progress_update(&t->progress, clock_now_ms());
-    int code = client_call_transaction(
-        &t->client, commands, n, verb_deadline_ms(o->move.in), reply, &t->info);
+    int code =
+        client_call_transaction(select_database(o), commands, n,
+                                verb_deadline_ms(o->move.in), reply, &t->info);
     for (size_t i = 0; code == EXIT_CODE_OK && i < (*reply)->elements; i++) {
         const redisReply *r = (*reply)->element[i];
         if (r->type == REDIS_REPLY_ERROR &&
@@ -169,13 +186,13 @@ static int send_database(struct online *o)
     for (uint64_t i = 0; code == EXIT_CODE_OK &&
                          (item = store_at(o->state.store, o->db, i)) != NULL;
          i++) {
-        uint64_t end_ms = store_item_end_ms(item), n_steps = 0;
+        uint64_t n_steps = 0;
         bool matches = match_key(patterns, store_item_key(item), &n_steps);
         progress->done = ++progress->n_items;
         if (n_steps >= GLOB_GAVE_UP) {
             code = move_fail(&o->move, EXIT_CODE_USAGE,
                              "--match takes too long for a key; simplify it");
-        } else if (matches && end_ms != 0 && end_ms <= moment_now_ms()) {
+        } else if (matches && has_expired(item)) {
             o->n_expired++;
         } else if (matches) {
             code = add_key(o, &g, item);
@@ -193,26 +210,82 @@ static int send_database(struct online *o)
     return code;
 }
 
-int online_match(struct online *o)
+/* Find the matching keys of the present database that only the cluster has. */
+static int find_extra(struct online *o)
+{
+    struct transfer *t = &o->move.transfer;
+    int code = EXIT_CODE_OK;
+    struct scan scan;
+
+    scan_init(&scan, &o->move.in->options.matches);
+    while (code == EXIT_CODE_OK && !scan.done) {
+        struct request command;
+        redisReply *reply = NULL;
+        const redisReply *keys = NULL;
+        int rc = 0;
+
+        scan_command(&scan, &command);
+        code = client_call(select_database(o), CLIENT_READ, &command,
+                           verb_deadline_ms(o->move.in), &reply, &t->info);
+        scan.is_ordered = t->client.info.node_id != 0;
+        if (code == EXIT_CODE_OK || code == EXIT_CODE_REFUSED) {
+            rc = code == EXIT_CODE_OK ? scan_take(&scan, reply, &keys, &t->info)
+                                      : scan_refused(&scan, &t->info);
+            code = rc < 0 ? EXIT_CODE_REFUSED : EXIT_CODE_OK;
+        }
+        for (size_t i = 0; rc > 0 && i < keys->elements; i++) {
+            struct bytes key = {(const uint8_t *)keys->element[i]->str,
+                                keys->element[i]->len};
+            const struct store_item *item =
+                store_get(o->state.store, o->db, key);
+            if (item == NULL || has_expired(item)) {
+                online_keys_add(o, &o->extra, key);
+            }
+        }
+        freeReplyObject(reply);
+    }
+    scan_close(&scan);
+    return code;
+}
+
+/* Call a function for each database of the restore, until it fails. */
+static int visit_databases(struct online *o, int (*visit)(struct online *o))
 {
     const struct options *options = &o->move.in->options;
+    int code = EXIT_CODE_OK;
 
-    o->move.transfer.client.uses_once = !options->dry_run;
-    for (o->db = 0; o->db < STORE_DATABASES; o->db++) {
-        int code = !options->seen.has[OPTION_DB] || options->db == o->db
-                       ? send_database(o)
-                       : EXIT_CODE_OK;
-        if (code != EXIT_CODE_OK) {
-            return move_fail(
-                &o->move, code,
-                "stopped after %" PRIu64 " keys, and can be run again: %.400s",
-                o->n_missing + o->n_existing, o->move.transfer.info.message);
+    for (o->db = 0; code == EXIT_CODE_OK && o->db < STORE_DATABASES; o->db++) {
+        if (!options->seen.has[OPTION_DB] || options->db == o->db) {
+            code = visit(o);
         }
     }
-    return o->n_missing + o->n_existing + o->n_expired > 0
-               ? EXIT_CODE_OK
-               : move_fail(&o->move, EXIT_CODE_NOT_FOUND,
-                           "no key matches in the state at index %" PRIu64
-                           "; %s",
-                           o->state.index, online_advise_at(o));
+    return code;
+}
+
+int online_match(struct online *o)
+{
+    struct transfer *t = &o->move.transfer;
+
+    t->client.uses_once = !o->move.in->options.dry_run;
+    int code = visit_databases(o, send_database);
+    if (code != EXIT_CODE_OK) {
+        return move_fail(&o->move, code,
+                         "stopped after %" PRIu64
+                         " keys, and can be run again: %.400s",
+                         o->n_missing + o->n_existing, t->info.message);
+    }
+    if (o->n_missing + o->n_existing + o->n_expired == 0) {
+        return move_fail(&o->move, EXIT_CODE_NOT_FOUND,
+                         "no key matches in the state at index %" PRIu64 "; %s",
+                         o->state.index, online_advise_at(o));
+    }
+    /* The restore is complete even if this search fails. */
+    if (visit_databases(o, find_extra) != EXIT_CODE_OK) {
+        progress_finish(&t->progress);
+        verb_fail(0,
+                  "warning: cannot count the matching keys that this state "
+                  "lacks, which stay: %s",
+                  transfer_printable(&t->info));
+    }
+    return EXIT_CODE_OK;
 }
