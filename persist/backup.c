@@ -47,6 +47,8 @@ static int claim(struct backup *b)
     struct file *lock = NULL;
     int rv = file_list(b->dir, on_name, NULL);
 
+    /* With these two folders and no identity, the copy does not open. */
+    rv = rv == 0 ? make_folder(b, "snapshots", path) : rv;
     rv = rv == 0 ? make_folder(b, "log", path) : rv;
     (void)file_path(path, b->dir, "LOCK");
     rv = rv == 0

@@ -120,28 +120,53 @@ static int check(const char *path, const struct identity *wanted,
     return 0;
 }
 
-/* Refuse to create the identity of a directory that has been used. */
+enum { LOG_HAS_OWN = 1, LOG_HAS_FOREIGN = 2 };
+
+/* file_list_cb. The root of a new file system has only lost+found. */
+static int classify_log_name(void *ctx, const char *name)
+{
+    if (strstr(name, ".seg") != NULL || strcmp(name, "pool") == 0) {
+        *(unsigned *)ctx |= LOG_HAS_OWN;
+    } else if (strcmp(name, "lost+found") != 0) {
+        *(unsigned *)ctx |= LOG_HAS_FOREIGN;
+    }
+    return 0;
+}
+
+/* Refuse to create the identity of a directory that has been used. An empty
+ * log/ can be a mount point; with snapshots/, it is an unfinished copy. */
 static int check_unused(const char *data_dir, struct err_info *info)
 {
-    static const char *const names[] = {"log", "hardstate.0", "hardstate.1"};
-    char path[FILE_PATH_MAX];
-    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
-        bool exists = false;
-        int rv;
+    static const char *const names[] = {"hardstate.0", "hardstate.1",
+                                        "snapshots"};
+    char log[FILE_PATH_MAX], path[FILE_PATH_MAX];
+    unsigned kinds = 0;
+    int rv = file_path(log, data_dir, "log");
+    rv = rv == 0 ? file_list(log, classify_log_name, &kinds) : rv;
+    if (rv != 0 && rv != ERR_NOTFOUND) {
+        return err_set(info, rv, "cannot read %s: %s", log, err_text(rv));
+    }
+    size_t n_names = rv == 0 && kinds == 0 ? 3 : 2;
+    bool is_used = (kinds & LOG_HAS_OWN) != 0;
+    memcpy(path, log, sizeof path);
+    for (size_t i = 0; i < n_names && !is_used; i++) {
         rv = file_path(path, data_dir, names[i]);
-        rv = rv == 0 ? file_exists(path, &exists) : rv;
+        rv = rv == 0 ? file_exists(path, &is_used) : rv;
         if (rv != 0) {
             return err_set(info, rv, "cannot read %s: %s", path, err_text(rv));
         }
-        if (exists) {
-            return err_set(
-                info, ERR_CORRUPT,
-                "%s/identity is missing but %s exists: put it back, or "
-                "empty the directory and repeat what created it",
-                data_dir, path);
-        }
     }
-    return 0;
+    if (is_used) {
+        return err_set(info, ERR_CORRUPT,
+                       "%s/identity is missing but %s exists: put it back, or "
+                       "keep these files and use another directory",
+                       data_dir, path);
+    }
+    return kinds == 0 ? 0
+                      : err_set(info, ERR_INVALID,
+                                "%s has files of another program: choose "
+                                "another directory",
+                                log);
 }
 
 int identity_write(const char *data_dir, const struct identity *id,

@@ -77,8 +77,9 @@ int identity_read(const char *data_dir, struct identity *out,
  * `wanted`, whose ids must be set, and set *created; else only its node_id is
  * checked. `wanted` and `found` may be the same. Errors: ERR_CLUSTER the
  * directory of another node; ERR_INVALID there is no identity and `wanted` has
- * no ids; ERR_CORRUPT damaged, or missing although a log exists; ERR_VERSION;
- * ERR_NOSPACE; ERR_ACCESS; ERR_IO. */
+ * no ids, or log/ has only files of another program; ERR_CORRUPT damaged, or
+ * missing although a log exists; ERR_VERSION; ERR_NOSPACE; ERR_ACCESS; ERR_IO.
+ */
 int identity_open(const char *data_dir, const struct identity *wanted,
                   struct identity *found, bool *created, struct err_info *info);
 

@@ -254,15 +254,20 @@ static int end_move(struct store *store)
     return rv;
 }
 
+/* ctx: the directory, whose log/ can be an empty mount point; NULL in log/. */
 static int is_used(void *ctx, const char *name)
 {
-    (void)ctx;
+    char log[FILE_PATH_MAX];
+    if (ctx != NULL && strcmp(name, "log") == 0 &&
+        file_path(log, ctx, name) == 0 && file_list(log, is_used, NULL) == 0) {
+        return 0;
+    }
     return strcmp(name, "lost+found") == 0 ? 0 : ERR_EXISTS;
 }
 
 int new_node_check_empty(const char *dir)
 {
-    return file_list(dir, is_used, NULL);
+    return file_list(dir, is_used, (char *)dir);
 }
 
 int new_node_make_ids(struct new_node *node, struct err_info *info)
@@ -303,9 +308,10 @@ int new_node_write(const char *dir, const struct new_node *given,
     int rv = file_make_dir_durable(dir);
     rv = rv == 0 && !node->has_other_files ? new_node_check_empty(dir) : rv;
     rv = rv == 0 ? file_path(snapshots, dir, "snapshots") : rv;
-    /* With this and no identity, a node refuses to start. */
+    /* With these two folders and no identity, a node refuses to start. */
     rv = rv == 0 ? file_path(log, dir, "log") : rv;
     rv = rv == 0 ? file_make_dir_durable(log) : rv;
+    rv = rv == 0 ? file_make_dir_durable(snapshots) : rv;
     if (rv != 0) {
         return err_set(info, rv, "cannot use %s: %s", dir,
                        rv == ERR_EXISTS ? "it is not empty" : err_text(rv));

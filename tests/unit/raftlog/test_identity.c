@@ -82,10 +82,38 @@ static void test_identity_of_new_directory_without_ids_fails(void **state)
 
 static void test_identity_missing_with_a_log_is_rejected(void **state)
 {
+    static const char *const names[] = {
+        "log/1-1.seg", "log/pool", "hardstate.0", "hardstate.1", "snapshots"};
     struct log_owner *x = *state;
     assert_int_equal(file_make_dir(temp_dir_path(&x->dir, "log")), 0);
-    assert_int_equal(open_identity(x), ERR_CORRUPT);
-    assert_non_null(strstr(x->info.message, "identity is missing"));
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+        assert_int_equal(file_replace(temp_dir_path(&x->dir, names[i]), "", 0),
+                         0);
+        assert_int_equal(open_identity(x), ERR_CORRUPT);
+        assert_non_null(strstr(x->info.message, "identity is missing"));
+        assert_null(strstr(x->info.message, "empty"));
+        assert_int_equal(file_unlink(temp_dir_path(&x->dir, names[i])), 0);
+    }
+}
+
+static void test_identity_with_a_foreign_log_is_rejected(void **state)
+{
+    struct log_owner *x = *state;
+    assert_int_equal(file_make_dir(temp_dir_path(&x->dir, "log")), 0);
+    assert_int_equal(file_make_dir(temp_dir_path(&x->dir, "snapshots")), 0);
+    assert_int_equal(file_replace(temp_dir_path(&x->dir, "log/app.log"), "", 0),
+                     0);
+    assert_int_equal(open_identity(x), ERR_INVALID);
+    assert_non_null(strstr(x->info.message, "another program"));
+}
+
+static void test_identity_with_an_empty_mount_at_log_is_created(void **state)
+{
+    struct log_owner *x = *state;
+    assert_int_equal(file_make_dir(temp_dir_path(&x->dir, "log")), 0);
+    assert_int_equal(file_make_dir(temp_dir_path(&x->dir, "log/lost+found")),
+                     0);
+    assert_int_equal(open_identity(x), 0);
 }
 
 static void test_identity_with_any_damage_is_rejected(void **state)
@@ -175,6 +203,8 @@ int main(void)
         test(test_identity_of_another_node_is_rejected),
         test(test_identity_of_new_directory_without_ids_fails),
         test(test_identity_missing_with_a_log_is_rejected),
+        test(test_identity_with_a_foreign_log_is_rejected),
+        test(test_identity_with_an_empty_mount_at_log_is_created),
         test(test_identity_with_any_damage_is_rejected),
         test(test_identity_after_a_crash_is_absent_or_complete),
         test(test_identity_at_later_start_syncs_directory),
