@@ -8,29 +8,29 @@
 
 enum figure { BASES, DELTAS, LOG_WRITTEN, LOG_USED, N_FIGURES };
 
-/* False for a user who may not call INFO. */
-static bool ask_figures(const struct invocation *in,
-                        const struct endpoint *node, uint64_t bytes[N_FIGURES])
+/* Returns false for a user who may not call INFO, and for a node that does not
+ * answer; `a` then has the failure. */
+static bool ask_figures(const struct invocation *in, struct answer *a,
+                        uint64_t bytes[N_FIGURES])
 {
     static const char *const names[N_FIGURES] = {
         "snapshot_base_stored_bytes", "snapshot_delta_stored_bytes",
         "log_written_bytes", "log_used_bytes"};
     const struct request info = {2, (const char *[]){"INFO", "persistence"},
                                  NULL};
-    struct answer a = {.endpoint = *node};
-    int64_t limit_ms = verb_timeout_ms(in);
+    uint64_t limit_ms =
+        number_min((uint64_t)verb_timeout_ms(in), CLIENT_READ_TRY_MS);
     char text[INFO_WORD_MAX];
 
-    fanout_call_one(&a, &info, CLIENT_READ, REDIS_REPLY_STRING,
-                    clock_now_ms() + (limit_ms < CLIENT_PROBE_MS
-                                          ? limit_ms
-                                          : CLIENT_PROBE_MS));
-    bool is_known = a.reply != NULL;
+    fanout_call_one(a, &info, CLIENT_READ, REDIS_REPLY_STRING,
+                    clock_now_ms() + (int64_t)limit_ms);
+    bool is_known = a->reply != NULL;
     for (size_t i = 0; is_known && i < N_FIGURES; i++) {
-        info_text(a.reply->str, names[i], text, sizeof text);
+        info_text(a->reply->str, names[i], text, sizeof text);
         is_known = text_parse_count(text, 0, UINT64_MAX, &bytes[i]) == 0;
     }
-    freeReplyObject(a.reply);
+    freeReplyObject(a->reply);
+    a->reply = NULL;
     return is_known;
 }
 
@@ -55,15 +55,21 @@ static void compact_node(const struct invocation *in, struct answer *a,
                                     NULL};
     uint64_t before[N_FIGURES] = {0}, after[N_FIGURES] = {0};
     char address[ENDPOINT_TEXT_MAX];
-    bool is_known = ask_figures(in, &a->endpoint, before);
+    struct answer first = *a, last = *a;
+    bool is_known = ask_figures(in, &first, before);
 
-    fanout_call_one(a, &compact, CLIENT_WRITE, REDIS_REPLY_INTEGER,
-                    verb_deadline_ms(in));
+    /* The long timeout is for the snapshot, not for a dead node. */
+    if (first.code == EXIT_CODE_UNREACHABLE) {
+        *a = first;
+    } else {
+        fanout_call_one(a, &compact, CLIENT_WRITE, REDIS_REPLY_INTEGER,
+                        verb_deadline_ms(in));
+    }
     listing_text(l, endpoint_format(address, &a->endpoint));
     if (a->reply != NULL) {
         listing_number(l, (uint64_t)a->reply->integer);
     }
-    if (a->reply != NULL && is_known && ask_figures(in, &a->endpoint, after)) {
+    if (a->reply != NULL && is_known && ask_figures(in, &last, after)) {
         list_change(l, before, after);
     } else {
         listing_fields(l, "");

@@ -1,11 +1,15 @@
 /* Functions of the inspect verbs; see inspect.h. */
 #include "cli/inspect/inspect.h"
 
+#include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/file.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "cli/output/text.h"
 #include "cli/verb/effect.h"
@@ -104,6 +108,42 @@ void inspect_begin_listing(struct inspect *i, struct listing *l,
     listing_open(l, &i->writer, name, json, columns);
 }
 
+/* Whether a node or program has the lock of the data directory that the path is
+ * in. Unlike file_lock, this also works on a read-only mount. */
+static bool is_in_use(const char *path)
+{
+    char dir[INSPECT_PATH_MAX], file[INSPECT_PATH_MAX];
+    snprintf(dir, sizeof dir, "%s", path);
+    if (!inspect_is_dir(dir)) {
+        snprintf(dir, sizeof dir, "%.*s.", (int)(inspect_name(path) - path),
+                 path);
+    }
+    int fd = -1;
+    for (int depth = 0; depth < 2 && fd < 0; depth++) {
+        if (inspect_path(file, dir, depth == 0 ? "identity" : "../identity") &&
+            access(file, F_OK) == 0 &&
+            inspect_path(file, dir, depth == 0 ? "LOCK" : "../LOCK")) {
+            fd = open(file, O_RDONLY | O_CLOEXEC);
+        }
+    }
+    if (fd < 0) {
+        return false;
+    }
+    bool is_locked = flock(fd, LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK;
+    close(fd);
+    return is_locked;
+}
+
+/* A compaction deletes and reuses files, so a failed read proves no damage. */
+static int fail_in_use(const char *path)
+{
+    return verb_fail(EXIT_CODE_REFUSED,
+                     "%s is in use, and a file may have changed while it was "
+                     "read; retry, or stop its node or program to check for "
+                     "damage",
+                     path);
+}
+
 int inspect_finish(struct inspect *i)
 {
     static const struct column columns[] = {{"file", NULL, COLUMN_TEXT},
@@ -130,9 +170,11 @@ int inspect_finish(struct inspect *i)
             verb_fail(0, "%s: offset %" PRIu64 ": %s", p->items[at].file,
                       p->items[at].offset, p->items[at].what);
         }
-        code = verb_fail(EXIT_CODE_REFUSED,
-                         "%" PRIu64 " damaged or missing place%s; %s", p->n_all,
-                         p->n_all == 1 ? "" : "s", i->advice);
+        code = is_in_use(i->in->args[0])
+                   ? fail_in_use(i->in->args[0])
+                   : verb_fail(EXIT_CODE_REFUSED,
+                               "%" PRIu64 " damaged or missing place%s; %s",
+                               p->n_all, p->n_all == 1 ? "" : "s", i->advice);
     }
     inspect_problems_close(p);
     return verb_finish(code);
@@ -152,6 +194,10 @@ int inspect_check_source(const char *path, unsigned accepted)
 int inspect_fail_open(struct inspect *i, const char *path, int code)
 {
     inspect_problems_close(&i->problems);
+    /* A file of the directory may have been deleted since it was listed. */
+    if (code == ERR_NOTFOUND && inspect_is_dir(path) && is_in_use(path)) {
+        return fail_in_use(path);
+    }
     return verb_fail(code == ERR_NOTFOUND ? EXIT_CODE_NOT_FOUND
                                           : EXIT_CODE_REFUSED,
                      "cannot open %s: %s", path, err_text(code));

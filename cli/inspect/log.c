@@ -148,7 +148,7 @@ int verb_inspect_log(const struct invocation *in)
         return verb_fail(EXIT_CODE_USAGE, "%s", info.message);
     }
     int rc = log_walk_open(&walk, path);
-    if (rc == ERR_NOTFOUND && inspect_is_dir(path)) {
+    if (rc == ERR_NOTFOUND && walk.n_segments == 0) {
         inspect_problems_close(&inspect.problems);
         code = verb_fail(EXIT_CODE_NOT_FOUND,
                          "%s has no segment files (*.seg); use a data "
@@ -160,11 +160,11 @@ int verb_inspect_log(const struct invocation *in)
         inspect_begin_entries(&inspect);
         rc = log_walk_run(&walk);
         list_segments(&inspect, &walk);
-        code = inspect_finish(&inspect);
         if (rc != 0) {
-            code = verb_fail(EXIT_CODE_REFUSED, "cannot read %s: %s", path,
-                             err_text(rc));
+            inspect_problem_add(&inspect.problems, path, 0,
+                                "cannot read a segment: %s", err_text(rc));
         }
+        code = inspect_finish(&inspect);
     }
     log_walk_close(&walk);
     return code;

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "cli/output/text.h"
+#include "util/number.h"
 
 enum { PROGRESS_BAR_MAX = 30, PROGRESS_RATE_EVERY_MS = 500 };
 
@@ -125,7 +126,9 @@ static void progress_measure(struct progress *p, int64_t now_ms)
     if (span <= 0) {
         return;
     }
-    double now = (double)(p->n_items - p->rate_items) * 1000 / (double)span;
+    /* The count falls if a copy begins again. */
+    double now =
+        (double)number_excess(p->n_items, p->rate_items) * 1000 / (double)span;
     if (span < PROGRESS_RATE_EVERY_MS) {
         /* Too short to smooth; at the start there is no better value. */
         p->rate = p->rate_ms == p->start_ms ? now : p->rate;

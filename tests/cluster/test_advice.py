@@ -65,6 +65,42 @@ class Advice(unittest.TestCase):
         node.start()
         self.expect_recovered()
 
+    def test_compact_passes_over_a_frozen_endpoint(self):
+        frozen, *others = self.start()
+        frozen.freeze()
+        self.addCleanup(frozen.resume)
+        done = Ctl(CTL).run('compact -o json', at=self.c.nodes, code=5)
+        self.assertIn(frozen.address, done.stderr)
+        self.assertEqual([row['address'] for row in json.loads(done.stdout)
+                          if row['snapshot_index']], [node.address for node in others])
+
+    def test_file_that_a_running_node_lacks_is_not_called_damage(self):
+        node = self.start()[0]
+        self.c.ctl('compact', at=[node])
+        node.freeze()  # as between the deletion by a compaction and the next read
+        self.addCleanup(node.resume)
+        for file in node.dir.glob('snapshots/*'):
+            if file.is_file() and file.name != 'MANIFEST':
+                file.unlink()
+        (node.dir / f'log/{99:020}-{99:010}.seg').symlink_to('deleted')
+        for verb, path in (('inspect snapshot', ''), ('inspect snapshot', 'snapshots'),
+                           ('inspect log', ''), ('inspect log', 'log')):
+            said = Ctl(CTL)(verb, node.dir / path, code=3)
+            self.assertIn('is in use', said)
+            self.assertNotIn('Lost node', said)
+        node.kill()
+        self.assertIn('Lost node', Ctl(CTL)('inspect snapshot', node.dir, code=3))
+
+    def test_empty_mount_at_log_takes_a_new_or_restored_node(self):
+        for node in self.c.nodes:
+            (node.dir / 'log/lost+found').mkdir(parents=True)
+        node = self.start()[0]
+        self.c.ctl('backup', self.c.dir / 'backup')
+        (self.c.dir / 'new/log/lost+found').mkdir(parents=True)
+        Ctl(CTL)('restore --cluster-name concordkv', self.c.dir / 'backup', '--data-dir',
+                 self.c.dir / 'new', '--initial-cluster', f'1={node.peer}')
+        Ctl(CTL)('verify', self.c.dir / 'new')
+
     def test_nodes_that_refuse_the_login_are_not_missing(self):
         first, *others = self.start()
         secret = self.c.dir / 'secret'

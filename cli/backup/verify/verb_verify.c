@@ -158,15 +158,17 @@ static void check_newest_is_complete(struct inspect *inspect, const char *dir)
 }
 
 /* A directory of the embedded library records no state hash, and its entries
- * are no commands. So only its files are checked. */
+ * are no commands. So only its files are checked. Takes ownership of the lock.
+ */
 static int verify_library(const struct invocation *in,
-                          const struct identity *id)
+                          const struct identity *id, struct file *lock)
 {
     const char *dir = in->args[0];
     struct inspect inspect;
     struct err_info info;
     struct listing l;
     if (drill_is_wanted(in)) {
+        file_close(lock);
         return verb_fail(
             EXIT_CODE_REFUSED,
             "--endpoints and --max-age need the data of a cluster, "
@@ -180,6 +182,7 @@ static int verify_library(const struct invocation *in,
     } else if (!verb_wants_json(in)) {
         printf("%s is an intact directory of the embedded library\n", dir);
     }
+    file_close(lock);
     if (verb_wants_json(in)) {
         inspect_begin_listing(&inspect, &l, "states", columns);
         listing_close(&l);
@@ -207,9 +210,7 @@ static int verify_node(const struct invocation *in)
         return verb_fail(EXIT_CODE_REFUSED, "%s", info.message);
     }
     if (identity_read(dir, &id, NULL) == 0 && salvage_library_owns(&id)) {
-        code = verify_library(in, &id);
-        file_close(lock);
-        return code;
+        return verify_library(in, &id, lock);
     }
     inspect_open(&inspect, in);
     inspect_begin_listing(&inspect, &l, "states", columns);

@@ -127,6 +127,19 @@ static void test_progress_update_quiet_draws_nothing(void **state)
     printed_expect(&shown, "said anyway\n");
 }
 
+static void test_progress_update_falling_count_has_no_rate(void **state)
+{
+    (void)state;
+    struct progress p = progress_of(stderr, 0);
+    p.quiet = true;
+    p.n_items = 1000;
+    progress_update(&p, 1000);
+    assert_int_equal((uint64_t)p.rate, 1000);
+    p.n_items = 0;
+    progress_update(&p, 2000);
+    assert_int_equal((uint64_t)p.rate, 500);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -137,6 +150,7 @@ int main(void)
         cmocka_unit_test(test_progress_update_off_a_terminal_prints_few_lines),
         cmocka_unit_test(test_progress_update_on_a_terminal_redraws_one_line),
         cmocka_unit_test(test_progress_update_quiet_draws_nothing),
+        cmocka_unit_test(test_progress_update_falling_count_has_no_rate),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
