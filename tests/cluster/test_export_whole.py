@@ -9,7 +9,8 @@ import socketserver
 import threading
 import unittest
 
-from testbed import Cluster, Connection, Ctl, Redis, encode, free_port, read_item, take_programs, until
+from testbed import (Cluster, Connection, Ctl, Redis, encode, free_port, read_item, take_programs,
+                     until)
 
 CTL, PROGRAM = take_programs()
 

@@ -13,6 +13,7 @@ from pathlib import Path
 
 import redis
 
+from redis_data import payload, short_trailer
 from terminal import Terminal
 from testbed import WAIT_S, Ctl, encode, take_programs
 
@@ -44,22 +45,6 @@ def select(db):
 def rdb(*parts, magic=b'REDIS0011'):
     """A file without a checksum."""
     return magic + select(0) + b''.join(parts) + b'\xff' + bytes(8)
-
-
-def short_trailer(size):
-    """A list in the form of Redis 8.8, without its type: `size` times w, and a."""
-    item = b'\xf0' + struct.pack('<I', size) + b'w' * size
-    items = item + b'\x7f' + b'\xff' * (len(item).bit_length() // 7 - 1) + b'\x81a\2\xff'
-    return b'\1\2\x80' + struct.pack('>I', len(items) + 6) + struct.pack('<IH', len(items) + 6, 2) + items
-
-
-def payload(value, version):
-    data, crc = value + struct.pack('<H', version), 0
-    for byte in data:
-        crc ^= byte
-        for _ in range(8):
-            crc = crc >> 1 ^ (0x95ac9329ac4bc9b5 if crc & 1 else 0)
-    return data + struct.pack('<Q', crc)
 
 
 class Import(unittest.TestCase):
@@ -455,7 +440,7 @@ class Import(unittest.TestCase):
         dump = payload(b'\x12' + short_trailer(16378), 14)
         for send in (lambda: self.node.restore('l', 0, dump),
                      lambda: self.node.pipeline().set('a', 1).restore('l', 0, dump).execute(),
-                     lambda: self.node.eval('redis.call("RESTORE", KEYS[1], 0, ARGV[1])', 1, 'l', dump)):
+                     lambda: self.node.eval('redis.call("RESTORE", "l", 0, ARGV[1])', 0, dump)):
             self.assertRaisesRegex(redis.ResponseError, 'form of Redis 8.8', send)
             self.assertEqual(self.node.dbsize(), 0)
         self.check_refused(commands('SELECT 0') + encode('RESTORE', 'l', 0, dump), "RESTORE.*'l'")
@@ -476,7 +461,7 @@ class Import(unittest.TestCase):
             with open(self.dir / name, newline='', encoding='latin-1') as file:
                 rows = [row[:2] for row in csv.reader(file, delimiter=delimiter)]
             self.assertCountEqual([key for key, _ in rows if key[0] in '-+='], numbers)
-            self.assertCountEqual([value for _, value in rows if value[0] in '-+='], [*numbers, '-7'])
+            self.assertCountEqual([cell for _, cell in rows if cell[0] in '-+='], [*numbers, '-7'])
             self.node.flushall()
             self.ctl('import', name)
             self.assertEqual(self.keys(), wanted)

@@ -17,7 +17,7 @@ from unittest import mock
 
 import redis
 
-from redis_data import Redis, connect, contents, fill
+from redis_data import Redis, connect, contents, fill, payload, short_trailer
 from testbed import HOST, WAIT_S, Cluster, Refusal, free_port, take_programs, until
 
 CTL, PROGRAM = take_programs()
@@ -306,6 +306,15 @@ class OneNode(Case):
         self.move('--abort')
         self.node.call('SET', 'own', 1)
         self.assertIn('needs an empty cluster', self.move('--follow', code=3))
+
+    def test_restore_that_a_node_would_misread_is_named(self):
+        self.begin(1)
+        follow = self.catch_up(self.start('--follow'))
+        self.redis.call('RPUSH', 'list', 'w' * 16378, 'a')
+        self.redis.call('RESTORE', 'copy', 0, self.redis.call('DUMP', 'list'))
+        self.catch_up(follow)
+        self.redis.call('RESTORE', 'short', 0, payload(b'\x12' + short_trailer(16378), 10))
+        self.assertRegex(self.ctl.finish(follow, 3).stderr, "key 'short'.*form of Redis 8.8")
 
     def test_early_abort_ends_the_move(self):
         self.begin(1)

@@ -1,5 +1,6 @@
 """A real Redis, keys of all types for it, and the contents of a server for comparisons."""
 import contextlib
+import struct
 
 import redis
 
@@ -44,6 +45,24 @@ def fill(call):
     fill_stream(call, 'stream:big', BIG[:1600])
     call('XGROUP', 'CREATE', 'stream:new', 'g', '$', 'MKSTREAM')
     call('XADD', b'stream:empty\xff', 'MAXLEN', 0, f'{2**64 - 1}-{2**64 - 1}', 'f', 'v')
+
+
+def short_trailer(size):
+    """A list in the form of Redis 8.8, without its type: `size` times w, and a."""
+    item = b'\xf0' + struct.pack('<I', size) + b'w' * size
+    items = item + b'\x7f' + b'\xff' * (len(item).bit_length() // 7 - 1) + b'\x81a\2\xff'
+    listpack = struct.pack('<IH', len(items) + 6, 2) + items
+    return b'\1\2\x80' + struct.pack('>I', len(listpack)) + listpack
+
+
+def payload(value, version):
+    """The reply to DUMP for a type and its value."""
+    data, crc = value + struct.pack('<H', version), 0
+    for byte in data:
+        crc ^= byte
+        for _ in range(8):
+            crc = crc >> 1 ^ (0x95ac9329ac4bc9b5 if crc & 1 else 0)
+    return data + struct.pack('<Q', crc)
 
 
 def pairs(flat):
