@@ -35,7 +35,7 @@ COPY --from=build /out/packages /tmp/packages
 COPY scripts/internal/image-user /tmp/
 RUN apt-get -q update && \
     DEBIAN_FRONTEND=noninteractive xargs apt-get -y -q install \
-        --no-install-recommends ca-certificates rclone </tmp/packages && \
+        --no-install-recommends ca-certificates rclone tzdata </tmp/packages && \
     apt-get clean && /tmp/image-user && rm -rf /var/lib/apt/lists/* /tmp/*
 COPY --from=build /out/usr/ /usr/
 

@@ -176,8 +176,9 @@ static bool is_same(const struct tm *a, const struct tm *b)
            a->tm_min == b->tm_min && a->tm_sec == b->tm_sec;
 }
 
-/* Whether TZ is unset, a POSIX rule, or the name of a zone file. The C library
- * takes any other value for UTC, and reports no error. */
+/* Whether TZ is a POSIX rule or the name of a zone file; without TZ, whether
+ * the machine has a zone, which the images have not. The C library takes
+ * anything else for UTC, and reports no error. */
 static bool is_zone_known(void)
 {
     static const char rule[] =
@@ -185,7 +186,7 @@ static bool is_zone_known(void)
         "?([+-])?([0-9])[0-9]*(:[0-9][0-9])?([A-Za-z<]*))";
     const char *name = getenv("TZ"), *dir = getenv("TZDIR");
     char path[PATH_MAX], magic[sizeof "TZif"] = "";
-    name = name == NULL ? "" : name + (name[0] == ':');
+    name = name == NULL ? "/etc/localtime" : name + (name[0] == ':');
     dir = dir != NULL && dir[0] != '\0' ? dir : "/usr/share/zoneinfo";
     (void)snprintf(path, sizeof path, "%s/%s", name[0] == '/' ? "" : dir, name);
     FILE *file = fopen(path, "re");
@@ -193,8 +194,7 @@ static bool is_zone_known(void)
         magic[fread(magic, 1, sizeof magic - 1, file)] = '\0';
         (void)fclose(file);
     }
-    return name[0] == '\0' || strcmp(magic, "TZif") == 0 ||
-           fnmatch(rule, name, FNM_EXTMATCH) == 0;
+    return strcmp(magic, "TZif") == 0 || fnmatch(rule, name, FNM_EXTMATCH) == 0;
 }
 
 /* Convert a date and time to Unix time. Returns the number of matches: 1
@@ -255,7 +255,7 @@ static const char *parse_calendar(const char *text, uint64_t now_ms,
         return unknown_form;
     }
     if (!p.has_zone && !is_zone_known()) {
-        return "is a local time, but TZ names no installed time zone; correct "
+        return "is a local time, but TZ names no installed time zone; set "
                "TZ, or add an offset such as -05:00";
     }
     for (int back = 0; back < 2 && (back == 0 || t > now); back++) {

@@ -19,7 +19,8 @@ uint64_t moment_now_ms(void);
 
 /* Parse a time into milliseconds since 1970, which are above 0. An error
  * message begins with the quoted text. Errors: ERR_INVALID, also for a local
- * time if TZ is unknown, or if a change of the clocks skips or repeats it. */
+ * time if its zone is unknown, or if a change of the clocks skips or repeats
+ * it. */
 int moment_parse(const char *text, uint64_t now_ms, uint64_t *out,
                  struct err_info *info);
 

@@ -144,6 +144,17 @@ test_new_folder_finds_the_data() (
     said_only piped
 )
 
+# As UTC, the present time of Panama is five hours before the first write.
+test_local_time_has_the_users_zone() {
+    set -- inspect log /nodes/1 --until "$(TZ=EST5 date '+%F %T')"
+    ok env TZ=America/Panama scripts/cluster cli "$@"
+    said greeting
+    ok compose run --rm -T --entrypoint cksum cli /etc/localtime
+    said "$(cksum </etc/localtime)"
+    refused docker run --rm --entrypoint concordctl "$CONCORDKV_BASE" "$@"
+    said 'add an offset'
+}
+
 test_up_waits_for_the_backup() (
     [ "$COMPOSE" != docker-compose ] || exit 0 # it has no --wait
     export COMPOSE_FILE=docker-compose.yml:docker-compose.override.yml:docker-compose.backup.yml
@@ -164,8 +175,8 @@ test_down_deletes_the_volumes_or_fails() {
 
 for name in clone_with_crlf_keeps_the_scripts image_takes_no_modes_from_the_tree \
     stop_during_the_start_is_not_lost plain_up_builds_one_image readme_works_without_noise \
-    results_belong_to_the_user new_folder_finds_the_data up_waits_for_the_backup \
-    down_deletes_the_volumes_or_fails; do
+    results_belong_to_the_user new_folder_finds_the_data local_time_has_the_users_zone \
+    up_waits_for_the_backup down_deletes_the_volumes_or_fails; do
     "test_$name"
     echo "   ok: $name"
 done

@@ -108,15 +108,22 @@ static void test_moment_unclear_forms_are_rejected(void **state)
 static void test_moment_local_time_in_unknown_zone_is_rejected(void **state)
 {
     /* TZ, and 12:41 in it; NULL: the zone is unknown. */
-    static const char *const rows[][2] = {
-        {"", "12:41"},         {"Etc/UTC", "12:41"},
-        {":UTC", "12:41"},     {"EST5EDT", "17:41"},
-        {"IST-5:30", "07:11"}, {"<+03>-3", "09:41"},
-        {"Own", "11:41"},      {":Own", "11:41"},
-        {"US/Eastern", NULL},  {"Asia/Calcutta", NULL},
-        {"CET", NULL},         {"+02:00", NULL},
-        {"UTC+0530", NULL},    {"Etc/GMT+5", NULL},
-        {"/dev/null", NULL},   {".", NULL}};
+    static const char *const rows[][2] = {{"", NULL},
+                                          {"Etc/UTC", "12:41"},
+                                          {":UTC", "12:41"},
+                                          {"EST5EDT", "17:41"},
+                                          {"IST-5:30", "07:11"},
+                                          {"<+03>-3", "09:41"},
+                                          {"Own", "11:41"},
+                                          {":Own", "11:41"},
+                                          {"US/Eastern", NULL},
+                                          {"Asia/Calcutta", NULL},
+                                          {"CET", NULL},
+                                          {"+02:00", NULL},
+                                          {"UTC+0530", NULL},
+                                          {"Etc/GMT+5", NULL},
+                                          {"/dev/null", NULL},
+                                          {".", NULL}};
     /* RFC 8536, version 1: no transitions, and one type at +01:00. */
     static const char zone[54] = {
         'T',         'Z',  'i',        'f', [39] = 1, [43] = 4,
