@@ -48,3 +48,26 @@ project_down() {
                 "$(docker ps -a --filter "volume=$id" --format '{{.Names}}' | xargs)"
     done
 }
+
+# Print the folder of the host that the container $1 has as /files.
+project_files() {
+    docker inspect -f '{{range .Mounts}}{{if eq .Destination "/files"}}{{.Source}}{{end}}{{end}}' "$1"
+}
+
+# Exit if the backups of this project are in another folder. A recreated service would begin
+# again, so that no restore reaches an earlier time.
+project_check_backups() {
+    backup=$(compose ps -a -q backup 2>/dev/null </dev/null | head -n 1)
+    [ -n "$backup" ] || return 0
+    old=$(project_files "$backup")
+    [ -d "$old/backups" ] || return 0
+    # Only Compose knows the value of CONCORDKV_FILES.
+    probe=$(compose run -d --no-deps --entrypoint true cli 2>/dev/null </dev/null) ||
+        die "cannot run the cli service; to see why, run: $COMPOSE run --rm cli"
+    new=$(project_files "$probe")
+    docker rm -fv "$probe" >/dev/null
+    [ "$(cd "$old" && pwd -P)" != "$(cd "$new" && pwd -P)" ] || return 0
+    [ ! -e "$new/backups" ] || say "first rename $new/backups, which is not the running backup" >&2
+    die "the backups are in another folder; nothing has changed; move them, and retry:
+$(say "$COMPOSE stop backup && mv '$old/backups' '$new'")"
+}

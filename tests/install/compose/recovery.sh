@@ -15,7 +15,7 @@ unset COMPOSE_FILE CONCORDKV_FILES CONCORDKV_NODE_FLAGS
 export COMPOSE_PROJECT_NAME="concordkv-recovery-$$"
 exec </dev/null
 
-as_root() { docker run --rm -u 0 -v "$dir:/w" -w /w --entrypoint env "$CONCORDKV_IMAGE" "$@"; }
+as_root() { docker run --rm -u 0 -v "$PWD:/w" -w /w --entrypoint env "$CONCORDKV_IMAGE" "$@"; }
 finish() {
     compose down -v -t 0 --remove-orphans || :
     # Compose 5 keeps the volumes that no service uses.
@@ -159,12 +159,33 @@ interrupt_question() {
     done | env --default-signal=INT script -qec 'exec scripts/cluster salvage' /dev/null
 }
 
-# The backup outlives the recipe of TLS, and then gets a write that the survivor lacks.
+# Follow the advice for the running backup. The other tests continue in the new folder.
+move_to_new_folder() {
+    chain=$(ls -d backups/history-*/chain-*)
+    mkdir new
+    cp -r .env scripts docker-compose*.yml new
+    cd new
+    before=$(starts)
+    for verb in salvage roll; do
+        refused scripts/cluster "$verb"
+        said 'the backups are in another folder'
+    done
+    [ "$(starts)" = "$before" ] || fail "a refusal has restarted a service"
+    ok sh -c "$(tail -n 1 out)"
+    ok scripts/cluster roll
+    write
+    await_backup
+    ok test -d "$chain"
+}
+
+# The backup outlives a new folder and the recipe of TLS, and then gets a write that the
+# survivor lacks.
 test_backup_is_later() {
     echo CONCORDKV_FOLLOW_OPTIONS=--every=1s >>.env
     recipe CONTAINERS '^echo .*backup.yml'
     ok compose up -d --no-build
     await_backup
+    move_to_new_folder
     recipe TLS '^(scripts/certificates|\(cd secrets|echo) '
     ok compose up -d --no-build
     ok ctl wait-healthy --nodes 3 --same-hash
