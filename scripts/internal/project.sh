@@ -57,7 +57,7 @@ project_files() {
 # Exit if the backups of this project are in another folder. A recreated service would begin
 # again, so that no restore reaches an earlier time.
 project_check_backups() {
-    backup=$(compose ps -a -q backup 2>/dev/null </dev/null | head -n 1)
+    backup=$(compose ps -a -q backup 2>/dev/null </dev/null | sed 1q)
     [ -n "$backup" ] || return 0
     old=$(project_files "$backup")
     [ -d "$old/backups" ] || return 0
