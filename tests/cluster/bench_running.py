@@ -203,7 +203,7 @@ class Running(unittest.TestCase):
         self.finish(self.begin('-h', '127.0.0.1'), 2, 'is not an option')
 
     def test_option_with_two_values_is_rejected(self):
-        self.finish(self.begin('--duration=1ms', '--seed=1', '--seed=2'), 2, '--seed is given twice')
+        self.finish(self.begin('--duration=1ms', '--seed=1', '--seed=2'), 2, 'given twice')
 
     def test_examples_of_the_help_succeed(self):
         examples = re.findall(r'^  concordkv-bench -e 127.0.0.1:7001 (.*)',

@@ -25,7 +25,8 @@ class Storage(unittest.TestCase):
         done = subprocess.run(
             [BENCH, *last_values(
                 ['--cluster', cluster, '--rate', '200', '--keys', '50', '--warm-up', '0',
-                 '--hold', '0', '--gap', '300ms', '--timeout', '60s', '--out', self.out, *options])],
+                 '--hold', '0', '--gap', '300ms', '--timeout', '60s', '--out', self.out,
+                 *options])],
             env={**os.environ, 'CONCORDKV_BOOTSTRAP_WAIT_MS': '0', 'CONCORDKV_PASSWORD': 'sesame',
                  **variables},
             text=True, capture_output=True, timeout=280)

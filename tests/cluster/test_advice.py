@@ -101,6 +101,19 @@ class Advice(unittest.TestCase):
                  self.c.dir / 'new', '--initial-cluster', f'1={node.peer}')
         Ctl(CTL)('verify', self.c.dir / 'new')
 
+    def test_mount_at_log_is_salvaged_in_a_copy(self):
+        node = self.start()[0]
+        node.kill()
+        if subprocess.call(['unshare', '-rm', 'true']) != 0:
+            self.skipTest('needs a mount namespace')
+        mounted = Ctl('unshare', '-rm', 'sh', '-c', 'mount --bind "$0" "$0" && exec "$@"',
+                      node.dir / 'log', CTL)
+        before = sorted(node.dir.rglob('*'))
+        self.assertIn("with 'cp -a'", mounted('salvage --majority-lost', node.dir, code=3))
+        self.assertEqual(sorted(node.dir.rglob('*')), before)
+        subprocess.run(['cp', '-a', node.dir, self.c.dir / 'copy'], check=True)
+        Ctl(CTL)('salvage --majority-lost', self.c.dir / 'copy')
+
     def test_nodes_that_refuse_the_login_are_not_missing(self):
         first, *others = self.start()
         secret = self.c.dir / 'secret'

@@ -116,8 +116,8 @@ class Habits(unittest.TestCase):
         self.assertEqual(self.ctl('get other --cacert', '', env=env), 'v\n')
 
     def test_option_after_a_command_is_rejected(self):
-        for option in '--dry-run', '-n 3', '-a=sesame', '-r 2', '-e', '--csv', '--raw', '--eval f', \
-                '--dryrun', '-z', '--dry\u2011run':
+        for option in ('--dry-run', '-n 3', '-a=sesame', '-r 2', '-e', '--csv', '--raw',
+                       '--eval f', '--dryrun', '-z', '--dry\u2011run'):
             for line, data in ((f'exec DEL other {option}', None), (f'DEL other {option}', None),
                                ('shell', f'unlink other {option}\n'),
                                ('shell', f'MULTI\nDEL other\nDEL a {option}\nEXEC\n')):

@@ -16,6 +16,7 @@
  * step. The state must match KEPT, or a call with fewer directories could lose
  * writes. */
 #include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -232,6 +233,22 @@ static int repeat(struct job *j, struct err_info *info)
     return rv;
 }
 
+/* Step 3 cannot rename a mount point, and would leave a node that cannot start.
+ */
+static int check_log_can_move(const char *dir, struct err_info *info)
+{
+    char log[FILE_PATH_MAX];
+    struct statx st;
+    (void)file_path(log, dir, "log");
+    return statx(AT_FDCWD, log, AT_SYMLINK_NOFOLLOW, 0, &st) == 0 &&
+                   (st.stx_attributes & STATX_ATTR_MOUNT_ROOT) != 0
+               ? err_set(info, ERR_INVALID,
+                         "%s is a mount point: copy the whole directory with "
+                         "'cp -a', and salvage and use the copy",
+                         log)
+               : 0;
+}
+
 static int run(struct job *j, struct err_info *info)
 {
     bool is_alone = false;
@@ -250,6 +267,7 @@ static int run(struct job *j, struct err_info *info)
     if (rv == 0 || rv == ERR_CORRUPT) {
         rv = salvage_load(&j->request, &j->salvage, info);
     }
+    rv = rv == 0 ? check_log_can_move(j->dir, info) : rv;
     return rv == 0 && !j->options->dry_run ? replace_node(j, info) : rv;
 }
 
