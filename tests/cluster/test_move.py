@@ -314,6 +314,7 @@ class OneNode(Case):
         self.redis.call('RESTORE', 'copy', 0, self.redis.call('DUMP', 'list'))
         self.catch_up(follow)
         self.redis.call('RESTORE', 'short', 0, payload(b'\x12' + short_trailer(16378), 10))
+        until(lambda: follow.poll() is not None, '--follow stops')
         self.assertRegex(self.ctl.finish(follow, 3).stderr, "key 'short'.*form of Redis 8.8")
 
     def test_early_abort_ends_the_move(self):
