@@ -11,6 +11,8 @@
 /* By default, a process can have 65,530 mappings; this allows a quarter. */
 #define MAPPED_BYTES_MAX (16384ULL * MEMORY_LARGE_BYTES)
 
+enum { MEMORY_HEAD_BYTES = 64 }; /* before the data of such a mapping */
+
 static size_t mapped_bytes; /* Atomic. */
 
 /* Without large pages malloc is faster, because it reuses freed memory. */

@@ -10,10 +10,7 @@
 
 #include <stddef.h>
 
-enum {
-    MEMORY_LARGE_BYTES = 2 * 1024 * 1024,
-    MEMORY_HEAD_BYTES = 64 /* before the data of a mapping of memory_alloc */
-};
+enum { MEMORY_LARGE_BYTES = 2 * 1024 * 1024 };
 
 /* Allocate like malloc, but from MEMORY_LARGE_BYTES on as a mapping with large
  * pages, if one is available. NULL: out of memory. */

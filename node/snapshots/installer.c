@@ -4,7 +4,8 @@
  *    appends entries again, but applies none.
  * 2. A pool thread applies the deltas after the applied index to the store of
  *    the node. If that is older than the base, it is freed first: the data are
- *    never in memory twice.
+ *    never in memory twice. So it is if the deltas make it much larger, because
+ *    their new keys may come before the deletions of the old ones.
  *
  * A chain that skips committed entries (replay.c) is to Raft like a snapshot
  * that this node has taken. The log stays, and entries are applied until
@@ -22,7 +23,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { RETRY_MS = 1000 };
+enum {
+    RETRY_MS = 1000,
+    /* Deltas may grow the store by an eighth, plus these bytes. */
+    GROWTH_SHARE = 8,
+    GROWTH_BYTES = 16 * 1024 * 1024
+};
 
 struct installer {
     struct snapshots *owner; /* NULL: closed, the job's done frees */
@@ -31,7 +37,7 @@ struct installer {
     uint64_t fetched_bytes;
     bool skips;
     snapshots_loaded_cb loaded; /* of a start; else NULL */
-    bool canceled;              /* atomic */
+    struct restore_limits limits;
     char *dir;
     struct snapshot_manifest previous, chain;
     struct snapshot_meta meta;
@@ -67,14 +73,19 @@ static void adopt_work(void *arg)
 static int load_files(struct installer *t)
 {
     return restore_files(t->dir, &t->chain, t->n_applied, t->chain.n_files,
-                         t->store, &t->canceled, &t->info);
+                         t->store, &t->limits, &t->info);
 }
 
 static void load_work(void *arg)
 {
     struct installer *t = arg;
-    if (t->n_applied > 0 && load_files(t) == 0) {
-        return;
+    if (t->n_applied > 0) {
+        uint64_t bytes = store_memory(t->store);
+
+        t->limits.memory_max = bytes + bytes / GROWTH_SHARE + GROWTH_BYTES;
+        if (load_files(t) == 0) {
+            return;
+        }
     }
     t->n_applied = 0;
     store_free(t->store);
@@ -256,7 +267,7 @@ void installer_close(struct snapshots *s)
     }
     s->installer = NULL;
     t->owner = NULL;
-    __atomic_store_n(&t->canceled, true, __ATOMIC_RELAXED);
+    __atomic_store_n(&t->limits.is_canceled, true, __ATOMIC_RELAXED);
     if (!t->working) {
         installer_free(t);
     }

@@ -45,20 +45,31 @@ int restore_write_item(struct snapshot_writer *writer, unsigned db,
 /* A stream that begins with a base goes into an empty store, and has no key
  * twice. */
 static int load_records(struct snapshot_merge *source, bool is_base,
-                        struct store *store, const bool *canceled,
+                        struct store *store,
+                        const struct restore_limits *limits,
                         struct err_info *info)
 {
     struct snapshot_record record;
+    uint64_t unmeasured_bytes = 0;
     int rv;
     if (is_base) {
         store_begin_base(store);
     }
     while ((rv = snapshot_merge_next(source, &record, info)) == 1) {
-        if (canceled != NULL && __atomic_load_n(canceled, __ATOMIC_RELAXED)) {
+        if (limits != NULL &&
+            __atomic_load_n(&limits->is_canceled, __ATOMIC_RELAXED)) {
             return err_set(info, ERR_STOPPED, "loading was canceled");
         }
         if (record.value.size >= LARGE_BYTES) {
             (void)store_reclaim(store, SIZE_MAX); /* the last one replaced */
+        }
+        unmeasured_bytes +=
+            record.key.size + record.value.size + RECORD_OVERHEAD;
+        if (!is_base && limits != NULL && unmeasured_bytes >= STEP_BYTES) {
+            unmeasured_bytes = 0;
+            if (store_memory(store) > limits->memory_max) {
+                return err_set(info, ERR_TOOBIG, "the store grows too much");
+            }
         }
         rv = record.kind == SNAPSHOT_META
                  ? 0
@@ -115,13 +126,13 @@ static int report_hash(const char *dir, const struct snapshot_file *file,
 
 int restore_files(const char *dir, const struct snapshot_manifest *chain,
                   unsigned first, unsigned end, struct store *store,
-                  const bool *canceled, struct err_info *info)
+                  const struct restore_limits *limits, struct err_info *info)
 {
     struct snapshot_merge *source = NULL;
     int rv = 0;
     if (first < end) {
         rv = open_hashed(dir, chain, first, end, &source, info);
-        rv = rv == 0 ? load_records(source, first == 0, store, canceled, info)
+        rv = rv == 0 ? load_records(source, first == 0, store, limits, info)
                      : rv;
         snapshot_merge_close(source);
     }

@@ -16,13 +16,17 @@
 int restore_chain(const char *dir, const struct snapshot_manifest *chain,
                   struct store **out, struct snapshot_meta *meta,
                   struct err_info *info);
+struct restore_limits {
+    bool is_canceled;    /* atomic; any thread may set it */
+    uint64_t memory_max; /* of a store that gets only deltas */
+};
 /* The same for the files first..end-1, into a store whose state is in the range
  * of the first, or empty if that is 0. After an error the store can only be
- * freed. Ends with ERR_STOPPED when another thread sets *canceled, which may be
- * NULL. */
+ * freed. limits may be NULL; they end the load with ERR_STOPPED or ERR_TOOBIG.
+ */
 int restore_files(const char *dir, const struct snapshot_manifest *chain,
                   unsigned first, unsigned end, struct store *store,
-                  const bool *canceled, struct err_info *info);
+                  const struct restore_limits *limits, struct err_info *info);
 /* Read only the meta of a chain with at least one file. */
 int restore_meta(const char *dir, const struct snapshot_manifest *chain,
                  struct snapshot_meta *meta, struct err_info *info);

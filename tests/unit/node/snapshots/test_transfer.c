@@ -778,6 +778,40 @@ static void test_transfer_applies_only_the_deltas_to_the_store(void **state)
     teardown();
 }
 
+static void set_large(struct fake_node *n, char prefix, const char *value)
+{
+    for (unsigned i = 0; i < 60; i++) {
+        char key[16];
+        snprintf(key, sizeof key, "%c%u", prefix, i);
+        fake_set(n, key, value);
+        fake_settle(n);
+    }
+}
+
+/* The delta has the new keys before the deletions of the old ones. */
+static void test_transfer_of_replaced_data_frees_the_store_first(void **state)
+{
+    static char value[400 * 1024];
+    struct store_item *item;
+    (void)state;
+    memset(value, 'x', sizeof value - 1);
+    setup();
+    exchange();
+    set_large(&a, 'z', value);
+    set_large(&b, 'z', value);
+    take(&b);
+    set_large(&a, 'z', NULL);
+    set_large(&a, 'a', value);
+    take(&a);
+    assert_int_equal(a.s->chain.n_files, 2);
+    item = store_item_ref(store_get(b.view.store, 0, bytes_of("k7")));
+    offer_and_exchange();
+    assert_ptr_not_equal(store_get(b.view.store, 0, bytes_of("k7")), item);
+    store_item_unref(item);
+    assert_same_state();
+    teardown();
+}
+
 static void test_transfer_to_a_store_of_another_history_loads_all(void **state)
 {
     (void)state;
@@ -881,6 +915,7 @@ int main(void)
         cmocka_unit_test(test_transfer_during_a_throttled_snapshot_succeeds),
         cmocka_unit_test(test_transfer_installs_the_snapshot),
         cmocka_unit_test(test_transfer_of_a_delta_reads_no_base),
+        cmocka_unit_test(test_transfer_of_replaced_data_frees_the_store_first),
         cmocka_unit_test(test_transfer_leaves_unnoticed_damage_to_the_healing),
         cmocka_unit_test(test_transfer_after_a_lost_base_sends_everything),
         cmocka_unit_test(test_transfer_from_a_dead_leader_waits_for_nothing),
