@@ -45,7 +45,6 @@ def write_marks(cluster, prefix):
     wanted = []
     with cluster.client(1) as node:
         link = Link(node, SESSIONS[prefix])
-        link.extend()
         guest = link.open()
         writes.send(guest, 'HELLO 3; CLIENT TRACKING ON')
         for request, is_marked in MARKS.items():

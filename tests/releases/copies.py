@@ -5,7 +5,7 @@ import time
 
 import contents
 import writes
-from nodes import Cluster, clock_at, run
+from nodes import Cluster, clock_at, run, until
 
 NET = 14
 
@@ -22,12 +22,15 @@ def freeze(programs, top, scratch):
             scripts = writes.write_scripts(client, 'first:')
             back_up()
             first = set(top.glob('copy/history-*/chain-*/MANIFEST*'))
-            writes.send(client, writes.DATABASES, 'second:')  # a new chain begins
+            writes.send(client, 'SET Kold 1; FLUSHALL')  # a new chain begins
+            writes.send(client, writes.DATABASES, 'second:')
             back_up()
             writes.seed(client, 'third:', writes.SIZES['tree:'])
-            back_up('--keep', 1, '--trim-copy')
+            # The longest pause between two runs does not count toward --keep.
+            until(lambda: back_up('--keep', 1, '--trim-copy') or
+                  not any(path.exists() for path in first), 'the copy is trimmed')
             expected = contents.read(client, scripts)
-    assert first and not any(path.exists() for path in first), 'the copy is not trimmed'
+    assert first, 'the copy had no chain'
     assert any(top.glob('copy/MANIFEST/format-*')), 'the copy has no format'
     return expected
 

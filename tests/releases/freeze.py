@@ -62,6 +62,7 @@ def fill(client, compact):
     writes.prepare_changes(client, 'base:', 3)  # these keys have no revision of their own
     write('base:', 'KEA')
     writes.send(client, writes.DATABASES, 'base:')
+    writes.send(client, 'SWAPDB 0 9; SWAPDB 0 9')  # too much for a delta
     compact(scripts)
     writes.prepare_changes(client, 'delta:', 2)
     write('delta:', 'Elsh')
@@ -114,7 +115,8 @@ def freeze_local(top):
     local = '--dir', top / 'local'
     endpoint = '--endpoints', f'127.0.0.1:{LOCAL_PORT}'
     run(CTL, 'local', 'up', *local, '--nodes', 1, '--port', LOCAL_PORT,
-        '--peer-port', LOCAL_PORT + 1, '--', '--segment-bytes', '1m')
+        '--peer-port', LOCAL_PORT + 1, '--', '--segment-bytes', '1m',
+        '--users-need-password', 'no')
     try:
         with Client('127.0.0.1', LOCAL_PORT) as client:
             scripts, tokens = fill(client, lambda _: run(CTL, 'compact', *endpoint))

@@ -8,9 +8,9 @@ from nodes import WAIT_S, Client, running, until
 
 PORT, HTTP_PORT = 16380, 18380
 SLOTS = 16384
-PING, OPEN, REQUEST, READ, CLOSE, SESSION = 1, 2, 3, 7, 9, 10  # frames to the node
-REPLY, CLOSED, STORED, CHANGED = 2, 5, 6, 7  # frames from the node
-RESUMES, EXTENDED = 4, 64
+OPEN, REQUEST, READ, CLOSE, SESSION, PIECE_READ = 2, 3, 7, 9, 10, 14  # frames to the node
+REPLY, CLOSED, STORED, CHANGED, PIECE = 2, 5, 6, 7, 8  # frames from the node
+RESUMES = 4
 UNDECLARED = 1  # a flag of STORED
 SESSION_OPEN, SESSION_RENEW = 1, 2
 DOWN = struct.Struct('<BBIQQ')
@@ -50,23 +50,24 @@ class Link:
 
     def frames_until(self, last):
         """Yield the kind, client and bytes of each frame."""
-        kind = None
+        kind, pieces = None, b''
         while kind != last:
             kind, flags, size, client, _ = DOWN.unpack(self.node.input.read(DOWN.size))
             assert kind != CLOSED, f'closed after {self.requests[-1:]}'
             if kind == STORED and flags & UNDECLARED:
                 self.marked.append(client)
-            yield kind, client, self.node.input.read(size)
+            pieces += self.node.input.read(size)
+            if kind == PIECE:
+                self.put(PIECE_READ, client, number=size)
+            else:
+                yield kind, client, pieces
+                pieces = b''
 
     def change(self, kind, epoch, slots):
         self.put(SESSION, self.session, slots, flags=RESUMES, number=1, slot=kind, small=epoch)
         frames = list(self.frames_until(CHANGED))
         assert frames[-1][2] == b'+OK\r\n', frames[-1]
         return {slot: data for kind, slot, data in frames if kind == STORED}
-
-    def extend(self):
-        """Allow client-side caching. Replies must then be too small for pieces."""
-        self.put(PING, 0, flags=EXTENDED)
 
     def open(self):
         """Return the first client."""

@@ -58,11 +58,15 @@ class Names(unittest.TestCase):
             usage = re.search('^usage:.*', run(CTL, *verb.split(), '--help').stdout, re.M)[0]
             wrong = (['x'] if '[-- ' in usage else
                      [] if '...' in usage.removesuffix('[OPTION...]') else ['--', 'x', 'x', 'x'])
-            given = [word for name, option in options if name == f'option {verb}'
-                     for word in f'--{option}'.split()]
-            done = run(CTL, *verb.split(), *given, *wrong, check=False)
-            wanted = AFTER_OPTIONS.get(verb, '(missing|unexpected) argument')
-            self.assertRegex(done.stderr, wanted, verb)
+            # An option takes one value, so each further choice needs another call.
+            left = [f'--{option}'.split() for name, option in options if name == f'option {verb}']
+            for _ in range(len(left) + 1):
+                given = {words[0].split('=')[0]: words for words in left}.values()
+                done = run(CTL, *verb.split(), *sum(given, []), *wrong, check=False)
+                wanted = AFTER_OPTIONS.get(verb, '(missing|unexpected) argument')
+                self.assertRegex(done.stderr, wanted, verb)
+                if not (left := [words for words in left if words not in given]):
+                    break
 
     def test_node_takes_flags_and_variables(self):
         pairs = [line[len('flag '):].split('=', 1) for line in promised('flag')]
