@@ -100,7 +100,7 @@ test_survivor_2_interrupted() {
 test_survivor_3() {
     lose 1 2
     ok compose up -d --no-build
-    refused ctl wait-healthy --timeout 5
+    refused docker exec "$(node "${at:-1}")" concordctl wait-healthy --timeout 5
     said "'scripts/cluster salvage'"
     refused scripts/cluster salvage 1
     said 'node1 has no data'
