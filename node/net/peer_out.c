@@ -475,6 +475,11 @@ static void welcomed(struct peer_out *o, const struct welcome *w)
     o->backoff_ms = PEER_BACKOFF_MIN_MS;
     p->refusal[0] = '\0';
     peer_learn(p, &w->from);
+    /* The path works again. Without the bulk lane, chunks would be dropped. */
+    if (o->lane == WIRE_LANE_MAIN) {
+        peer_out_expedite(&p->out[WIRE_LANE_URGENT]);
+        peer_out_expedite(&p->out[WIRE_LANE_BULK]);
+    }
     peer_update(p);
 }
 

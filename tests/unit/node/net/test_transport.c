@@ -196,6 +196,40 @@ static void test_transport_hello_repeats_a_lost_syn(void **state)
     close_sides(&loop, &a, &b);
 }
 
+static void test_transport_main_lane_expedites_the_bulk_lane(void **state)
+{
+    struct peer_out *out, *back;
+    struct side a, b;
+    uv_loop_t loop;
+    uint64_t began_ms;
+
+    (void)state;
+    assert_int_equal(uv_loop_init(&loop), 0);
+    open_side(&loop, &a, 1, 5);
+    open_side(&loop, &b, 2, 5);
+    assert_int_equal(transport_set_peer(a.t, 2, b.address), 0);
+    assert_int_equal(transport_set_peer(b.t, 1, a.address), 0);
+    out = &a.t->peers[0]->out[WIRE_LANE_BULK];
+    back = &b.t->peers[0]->out[WIRE_LANE_BULK];
+    while (!a.connected || !b.connected || out->state != OUT_UP ||
+           back->state != OUT_UP) {
+        uv_run(&loop, UV_RUN_ONCE);
+    }
+    out->backoff_ms = back->backoff_ms = 60000;
+    peer_in_close(a.t->peers[0]->in[WIRE_LANE_BULK]);
+    peer_in_close(b.t->peers[0]->in[WIRE_LANE_BULK]);
+    while (out->state == OUT_UP || back->state == OUT_UP) {
+        uv_run(&loop, UV_RUN_ONCE);
+    }
+    began_ms = uv_now(&loop);
+    peer_out_redial(&a.t->peers[0]->out[WIRE_LANE_MAIN]);
+    while (out->state != OUT_UP) {
+        uv_run(&loop, UV_RUN_ONCE);
+    }
+    assert_in_range(uv_now(&loop) - began_ms, 0, 25000);
+    close_sides(&loop, &a, &b);
+}
+
 static void test_transport_moved_peer_is_found(void **state)
 {
     struct side a, b;
@@ -459,6 +493,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_transport_attempt_after_slow_start_has_full_time),
         cmocka_unit_test(test_transport_hello_repeats_a_lost_syn),
+        cmocka_unit_test(test_transport_main_lane_expedites_the_bulk_lane),
         cmocka_unit_test(test_transport_moved_peer_is_found),
         cmocka_unit_test(test_transport_pulse_is_written_before_the_flush),
         cmocka_unit_test(test_transport_node_with_newer_configuration_is_added),
