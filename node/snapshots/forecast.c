@@ -72,6 +72,28 @@ int forecast_read(struct forecast *f, const char *dir,
     return rv;
 }
 
+/* Remove the next keys of one map. Their searches overlap. */
+static int remove_keys(struct forecast *f, struct store *store,
+                       struct byte_reader *in)
+{
+    struct bytes keys[STORE_PREFETCH_MAX];
+    unsigned map = *in->at, n = 0;
+    int rv = 0;
+
+    for (; n < STORE_PREFETCH_MAX && byte_left(in) > 0 && *in->at == map; n++) {
+        (void)byte_get_u8(in);
+        keys[n].size = byte_get_u32(in);
+        keys[n].data = byte_get(in, keys[n].size);
+    }
+    if (map < STORE_DATABASES) {
+        store_prefetch(store, map, keys, n);
+    }
+    for (unsigned i = 0; i < n && rv == 0; i++) {
+        rv = store_forecast_remove(&f->sums, store, map, keys[i]);
+    }
+    return rv;
+}
+
 int forecast_compare(struct forecast *f, struct store *store, uint64_t index,
                      const struct snapshot_manifest *wanted)
 {
@@ -85,11 +107,7 @@ int forecast_compare(struct forecast *f, struct store *store, uint64_t index,
         store_forecast_include(&f->sums, store);
     }
     while (byte_left(&in) > 0) {
-        unsigned map = byte_get_u8(&in);
-        struct bytes key = {.size = byte_get_u32(&in)};
-
-        key.data = byte_get(&in, key.size);
-        if (store_forecast_remove(&f->sums, store, map, key) != 0) {
+        if (remove_keys(f, store, &in) != 0) {
             return ERR_NOMEM;
         }
     }
