@@ -6,9 +6,13 @@ all changed keys, and as many others, are compared with the leader's.
 
 The bytes are those that the follower's network interface has received, with all headers. The
 clients run from the start of the follower to the end of the turn. follower_stores.py has the
-settings of each store, and the checks that its log was gone."""
+settings of each store, and the checks that its log was gone.
+
+A second table has a follower of ConcordKV that is cut off, and keeps running. It gets as many
+changes beside a tenth of the keys, and beside five times as many."""
 import argparse
 import contextlib
+import itertools
 import json
 import os
 import signal
@@ -19,6 +23,7 @@ from typing import Iterator
 import common
 import etcd
 import storage_common
+import storage_deltas
 from common import Node
 from follower_stores import ConcordKV, Etcd, Redis, Store, TunedRedis, Values, require
 from results import NOW, REDIS, Results, Sample, arrow, table
@@ -26,6 +31,7 @@ from storage_common import MIB
 
 TITLE = 'A returning follower'
 ETCD, TUNED = 'etcd 3.7', 'Redis, tuned'
+CUT_OFF = {'cut off, few keys': 0.1, 'cut off, many keys': 5}  # times --keys
 STRIDE, USUAL_S = 100, 2
 QUIET_S, QUIET_CORES = 0.4, 0.2
 
@@ -84,7 +90,7 @@ def clients(store: Store) -> Iterator[Sample]:
 
 
 def follower_has(store: Store, keys: list[str], values: Values) -> bool:
-    with contextlib.suppress(ConnectionError):
+    with contextlib.suppress(ConnectionError, TimeoutError):  # a starting etcd can be silent
         return store.read(store.follower, keys) == values
     return False
 
@@ -113,6 +119,44 @@ def take_turn(store: Store, n_keys: int) -> Sample:
     require(follower_has(store, keys, new), 'the follower differs from the leader')
     return {'MiB': size / MIB, 's': seconds, 'p99': during['p99'], 'max': during['max'],
             'usual': usual['p99'], 'keys': n_keys}
+
+
+def take_cut_turn(store: ConcordKV, n_keys: int, n_changed: int) -> Sample:
+    stride = n_keys // n_changed
+    keys = [f'key:{n * stride:012}' for n in range(n_changed)]
+    store.prepare()
+    port = f'port{store.cluster.nodes.index(store.follower) + 1}'
+    await_quiet()
+    n_lost = len(common.events(store.leader, 'peer_disconnected'))
+    common.run('ip', 'link', 'set', port, 'down')
+    store.write(n_changed, stride, 1)
+    common.wait(lambda: len(common.events(store.leader, 'peer_disconnected')) > n_lost,
+                'lost connection')
+    storage_deltas.take_snapshot(store.leader)
+    new = store.read(store.leader, keys)
+    await_quiet()
+    joined_at = time.time()
+    common.run('ip', 'link', 'set', port, 'up')
+    common.wait(lambda: follower_has(store, keys, new), 'return of the follower')
+    began, loaded = ([e for e in common.events(store.follower, name) if e['at'] > joined_at]
+                     for name in ('snapshot_fetch_started', 'snapshot_loaded'))
+    require(began and loaded and loaded[-1]['skipped'] > 0, 'the follower has got no delta')
+    return {'MiB': loaded[-1]['fetched_bytes'] / MIB, 'keys': n_keys,
+            'ms': 1000 * (loaded[-1]['at'] - began[0]['at'])}
+
+
+def cut_turns(args: argparse.Namespace) -> Iterator[tuple[str, dict[str, Sample]]]:
+    for (row, factor), name in itertools.product(CUT_OFF.items(), args.builds):
+        n_keys = int(args.keys * factor)
+        common.progress(f'      filling {title_of(name)} with {n_keys:,} keys')
+        with storage_common.cluster(args.port + 100, args.builds[name], *ConcordKV.OPTIONS,
+                                    namespaces=True) as cluster:
+            store = ConcordKV(cluster)
+            store.write(n_keys, 1, etcd.PUTS_MAX)
+            for _ in range(args.rounds):
+                found = take_cut_turn(store, n_keys, args.keys // STRIDE)
+                common.progress(f'      {found["MiB"]:.1f} MiB, {found["ms"]:.0f} ms')
+                yield name, {row: found}
 
 
 def start_stores(args: argparse.Namespace, stack: contextlib.ExitStack) -> dict[str, Store]:
@@ -144,7 +188,6 @@ def title_of(name: str) -> str:
 
 
 def turns(args: argparse.Namespace) -> Iterator[tuple[str, dict[str, Sample]]]:
-    connect_namespaces()
     with contextlib.ExitStack() as stack:
         stores = start_stores(args, stack)
         for name in args.rounds * list(stores):
@@ -154,10 +197,11 @@ def turns(args: argparse.Namespace) -> Iterator[tuple[str, dict[str, Sample]]]:
 
 
 def measure(args: argparse.Namespace, results: Results) -> None:
-    results.replace_rows(list(turns(args)))
+    connect_namespaces()
+    results.replace_rows([*turns(args), *cut_turns(args)])
 
 
-def tables(r: Results) -> str:
+def restart_table(r: Results) -> str:
     def row(title: str, *servers: str) -> tuple[str, ...]:
         return (title, *(arrow(r.values(TITLE, field, *servers)) for field in ('MiB', 's')),
                 arrow(r.values(TITLE, 's', *servers, pick=max)),
@@ -165,6 +209,17 @@ def tables(r: Results) -> str:
     rows = [row('ConcordKV'), *(row(name, name) for name in (ETCD, REDIS, TUNED))]
     return table(('median of the rounds', 'received, MiB', 'time, s', 'slowest round, s',
                   "clients' p99, ms", 'their usual p99, ms'), rows if TITLE in r.rows else [])
+
+
+def cut_table(r: Results) -> str:
+    return table(('keys', 'fetched, MiB', 'median, ms', 'slowest round, ms'), [
+        (f'{r.values(row, "keys")[0]:,.0f}', arrow(r.values(row, 'MiB')),
+         arrow(r.values(row, 'ms')), arrow(r.values(row, 'ms', pick=max)))
+        for row in CUT_OFF if row in r.rows])
+
+
+def tables(r: Results) -> str:
+    return restart_table(r) + cut_table(r)
 
 
 def text(r: Results) -> str:
@@ -176,7 +231,7 @@ follower returns a new value. Until then, 50 clients send about 1,000 writes a s
 
 The follower's network interface counts the bytes. The link has no delay and no limit.
 
-{tables(r)}\
+{restart_table(r)}\
 ConcordKV sends a delta, and the others send all data. A delta has every key that changed since the
 previous snapshot, which here was taken just before the shutdown. The nodes have
 `--trailing-entries 1`, because by default their log would still have the writes.
@@ -184,4 +239,8 @@ previous snapshot, which here was taken just before the shutdown. The nodes have
 Redis has `repl-diskless-sync-delay 0`. The *tuned* replica keeps no files, and loads an
 uncompressed copy straight from the socket.
 
+A follower that was only cut off still has its data in memory, so it reads only the delta.
+This is the time from the start of the fetch until it has loaded the same number of changes:
+
+{cut_table(r)}\
 '''
