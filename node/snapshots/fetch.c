@@ -58,6 +58,7 @@ struct fetch {
     struct snapshot_receiver *receiver;
     struct forecast forecast;
     bool is_forecasting; /* else the whole chain is checked */
+    bool is_base_checked;
     bool verified;
     bool may_resume; /* an earlier fetch, if its files are still here */
     bool resumes;    /* wanted has files of that one, not of the offer */
@@ -270,6 +271,7 @@ static void write_work(void *arg)
     if (f->verified && !f->is_forecasting && f->status == 0) {
         forecast_close(&f->forecast);
         f->status = restore_check(f->dir, &f->wanted, &f->info);
+        f->is_base_checked = true;
     }
 }
 
@@ -695,7 +697,8 @@ static void install_verified(struct snapshots *s)
     }
     if (skips ||
         s->node.offered(s->node.ctx, v.leader_id, v.term, &f->wanted)) {
-        installer_start(s, &f->wanted, f->total_bytes, skips);
+        installer_start(s, &f->wanted, f->total_bytes, skips,
+                        f->is_base_checked);
         fetch_close(s);
     } else {
         fetch_end(s, "no longer needed");

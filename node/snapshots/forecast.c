@@ -4,11 +4,13 @@
 #include <limits.h>
 #include <stdlib.h>
 
+#include "node/snapshots/restore.h"
 #include "util/array.h"
 #include "util/byte.h"
 
 enum {
     KEY_HEAD_BYTES = 5,
+    ITEM_BYTES = 48, /* in a store, in addition to key and value */
     /* The loop looks up this many keys, or bytes of keys, in about 2 ms. */
     STEP_KEYS = 4096,
     STEP_KEY_BYTES = 1024 * 1024
@@ -46,6 +48,7 @@ static int add_record(struct forecast *f, const struct snapshot_record *r)
     byte_put_u32(&w, (uint32_t)r->key.size);
     byte_put(&w, r->key.data, r->key.size);
     f->size += size;
+    f->record_bytes += ITEM_BYTES + r->key.size + r->value.size;
     return r->kind == SNAPSHOT_KEY
                ? store_digest_add(&f->sums.digest, r->db, r->key, r->value,
                                   r->type, r->expire_ms)
@@ -99,7 +102,8 @@ int forecast_compare(struct forecast *f, struct store *store, uint64_t index,
 {
     struct byte_reader in = byte_reader(f->keys, f->size);
 
-    if (store == NULL || (f->index != 0 && f->index != index)) {
+    if (store == NULL || (f->index != 0 && f->index != index) ||
+        f->record_bytes > restore_growth_max(store)) {
         return ERR_AGAIN;
     }
     if (f->index == 0) {

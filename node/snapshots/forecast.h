@@ -18,6 +18,7 @@ struct forecast {
     bool is_read; /* to the end of `source` */
     struct store_forecast sums;
     uint64_t index; /* of the store in `sums`; 0: before the first comparison */
+    uint64_t record_bytes; /* about what they can add to the store */
     /* For each record of the last read: u8 map, u32 size, key. */
     uint8_t *keys;
     size_t size, capacity;
@@ -32,7 +33,8 @@ int forecast_read(struct forecast *f, const char *dir,
 /* Look up those records in the store, which has applied `index` and may be
  * NULL. Returns 1 if more must be read, and 0 if the deltas give the state that
  * `wanted` records. Errors: ERR_CORRUPT they do not; ERR_AGAIN there is no
- * store, or it has changed since the last call; ERR_NOMEM. */
+ * store, it has changed since the last call, or the deltas are so large that
+ * the older files may have to be loaded too; ERR_NOMEM. */
 int forecast_compare(struct forecast *f, struct store *store, uint64_t index,
                      const struct snapshot_manifest *wanted);
 void forecast_close(struct forecast *f);

@@ -23,12 +23,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum {
-    RETRY_MS = 1000,
-    /* Deltas may grow the store by an eighth, plus these bytes. */
-    GROWTH_SHARE = 8,
-    GROWTH_BYTES = 16 * 1024 * 1024
-};
+enum { RETRY_MS = 1000 };
 
 struct installer {
     struct snapshots *owner; /* NULL: closed, the job's done frees */
@@ -36,6 +31,7 @@ struct installer {
     uint64_t retry_ms;
     uint64_t fetched_bytes;
     bool skips;
+    bool is_base_checked;       /* else the store may be the only valid copy */
     snapshots_loaded_cb loaded; /* of a start; else NULL */
     struct restore_limits limits;
     char *dir;
@@ -79,13 +75,12 @@ static int load_files(struct installer *t)
 static void load_work(void *arg)
 {
     struct installer *t = arg;
-    if (t->n_applied > 0) {
-        uint64_t bytes = store_memory(t->store);
-
-        t->limits.memory_max = bytes + bytes / GROWTH_SHARE + GROWTH_BYTES;
-        if (load_files(t) == 0) {
-            return;
-        }
+    t->limits.memory_max =
+        t->n_applied > 0 && t->is_base_checked
+            ? store_memory(t->store) + restore_growth_max(t->store)
+            : UINT64_MAX;
+    if (t->n_applied > 0 && load_files(t) == 0) {
+        return;
     }
     t->n_applied = 0;
     store_free(t->store);
@@ -232,7 +227,7 @@ static int installer_open(struct snapshots *s,
 }
 
 void installer_start(struct snapshots *s, const struct snapshot_manifest *chain,
-                     uint64_t fetched_bytes, bool skips)
+                     uint64_t fetched_bytes, bool skips, bool is_base_checked)
 {
     if (installer_open(s, chain) != 0) {
         fail(s, ERR_NOMEM, err_text(ERR_NOMEM));
@@ -240,6 +235,7 @@ void installer_start(struct snapshots *s, const struct snapshot_manifest *chain,
     }
     s->installer->fetched_bytes = fetched_bytes;
     s->installer->skips = skips;
+    s->installer->is_base_checked = is_base_checked;
     installer_tick(s);
 }
 

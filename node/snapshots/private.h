@@ -429,7 +429,7 @@ void fetch_close(struct snapshots *s);
 /* Raft has accepted this chain, or it skips entries that are committed here.
  * chain is borrowed. Errors are fatal. */
 void installer_start(struct snapshots *s, const struct snapshot_manifest *chain,
-                     uint64_t fetched_bytes, bool skips);
+                     uint64_t fetched_bytes, bool skips, bool is_base_checked);
 uint64_t installer_fetched_bytes(const struct snapshots *s);
 void installer_tick(struct snapshots *s);
 void installer_close(struct snapshots *s);

@@ -20,9 +20,15 @@ struct restore_limits {
     bool is_canceled;    /* atomic; any thread may set it */
     uint64_t memory_max; /* of a store that gets only deltas */
 };
-/* The same for the files first..end-1, into a store whose state is in the range
- * of the first, or empty if that is 0. After an error the store can only be
- * freed. limits may be NULL; they end the load with ERR_STOPPED or ERR_TOOBIG.
+/* How much deltas may add to a store, before it is loaded again instead. */
+static inline uint64_t restore_growth_max(const struct store *store)
+{
+    return store_memory(store) / 8 + UINT64_C(4) * 1024 * 1024;
+}
+/* The same as restore_chain for the files first..end-1, into a store whose
+ * state is in the range of the first, or empty if that is 0. After an error the
+ * store can only be freed. limits may be NULL; they end the load with
+ * ERR_STOPPED or ERR_TOOBIG.
  */
 int restore_files(const char *dir, const struct snapshot_manifest *chain,
                   unsigned first, unsigned end, struct store *store,

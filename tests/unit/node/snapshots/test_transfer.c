@@ -812,6 +812,24 @@ static void test_transfer_of_replaced_data_frees_the_store_first(void **state)
     teardown();
 }
 
+/* The store must not be freed for a base that cannot be loaded. */
+static void test_transfer_of_a_large_delta_checks_the_base(void **state)
+{
+    static char value[400 * 1024];
+    (void)state;
+    memset(value, 'x', sizeof value - 1);
+    setup();
+    exchange();
+    fake_damage(&b, &b.s->chain.files[0]);
+    set_large(&a, 'a', value);
+    take(&a);
+    assert_int_equal(a.s->chain.n_files, 2);
+    offer_and_exchange();
+    assert_false(b.failed);
+    assert_same_state();
+    teardown();
+}
+
 static void test_transfer_to_a_store_of_another_history_loads_all(void **state)
 {
     (void)state;
@@ -915,6 +933,7 @@ int main(void)
         cmocka_unit_test(test_transfer_during_a_throttled_snapshot_succeeds),
         cmocka_unit_test(test_transfer_installs_the_snapshot),
         cmocka_unit_test(test_transfer_of_a_delta_reads_no_base),
+        cmocka_unit_test(test_transfer_of_a_large_delta_checks_the_base),
         cmocka_unit_test(test_transfer_of_replaced_data_frees_the_store_first),
         cmocka_unit_test(test_transfer_leaves_unnoticed_damage_to_the_healing),
         cmocka_unit_test(test_transfer_after_a_lost_base_sends_everything),
