@@ -314,6 +314,17 @@ class Online(unittest.TestCase):
         result = json.loads(self.cluster.ctl(*line, '--db=0', '--dry-run', '--output=json'))
         self.assertEqual(result['extra'], len(later))
 
+    def test_match_does_not_name_a_key_whose_life_was_extended(self):
+        node = self.start()
+        backup = self.cluster.dir / 'sessions'
+        node.call('MSET', 's:gone', 1, 's:live', 1)
+        node.call('PEXPIRE', 's:live', 10000)
+        self.cluster.ctl('backup', backup)
+        node.call('SET', 's:live', 1)
+        line = 'restore --online --match s:* --partial --output json', backup
+        until(lambda: json.loads(self.cluster.ctl(*line))['expired'] == 1)
+        self.assertEqual(json.loads(self.cluster.ctl(*line))['extra'], 0)
+
     def undo(self, *words, **how):
         done = self.cluster.ctl.run('restore --online -o json --match *', self.backup,
                                     *words, **how)

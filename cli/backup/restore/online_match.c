@@ -236,9 +236,7 @@ static int find_extra(struct online *o)
         for (size_t i = 0; rc > 0 && i < keys->elements; i++) {
             struct bytes key = {(const uint8_t *)keys->element[i]->str,
                                 keys->element[i]->len};
-            const struct store_item *item =
-                store_get(o->state.store, o->db, key);
-            if (item == NULL || has_expired(item)) {
+            if (store_get(o->state.store, o->db, key) == NULL) {
                 online_keys_add(o, &o->extra, key);
             }
         }
