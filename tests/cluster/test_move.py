@@ -317,6 +317,14 @@ class OneNode(Case):
         until(lambda: follow.poll() is not None, '--follow stops')
         self.assertRegex(self.ctl.finish(follow, 3).stderr, "key 'short'.*form of Redis 8.8")
 
+    def test_mark_of_bless_is_skipped(self):
+        self.begin(1, 'rename-command APPEND BLESS')  # the name of Redis 8.12
+        follow = self.catch_up(self.start('--follow'))
+        self.redis.call('BLESS', 'SET', 'k')
+        self.redis.call('SET', 'later', 1)
+        self.catch_up(follow)
+        self.assertIsNone(follow.poll())
+
     def test_early_abort_ends_the_move(self):
         self.begin(1)
         self.redis.call('SET', 'k', 'v')
