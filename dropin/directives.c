@@ -121,7 +121,7 @@ static bool concerns_access(const char *name)
 const struct directive *directives_find(const char *name)
 {
     const struct directive *d = directives;
-    bool is_of_access = concerns_access(name);
+    bool is_refused = concerns_access(name);
 
     for (; d->effect != DIRECTIVE_UNKNOWN; d++) {
         struct bytes rest = bytes_of(d->names), item;
@@ -132,12 +132,11 @@ const struct directive *directives_find(const char *name)
             if (bytes_is(item, name)) {
                 return d;
             }
-            /* A slip can hide a short word, as in "bnid". */
+            /* Ignoring a slip such as "appendonyl" would serve old data. */
             (void)snprintf(known, sizeof known, "%.*s", (int)item.size,
                            (const char *)item.data);
-            is_of_access |=
-                suggest_distance(name, known) == 1 && concerns_access(known);
+            is_refused |= suggest_distance(name, known) == 1;
         }
     }
-    return is_of_access ? NULL : d;
+    return is_refused ? NULL : d;
 }

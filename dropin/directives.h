@@ -38,7 +38,8 @@ struct directive {
 /* Ends with a row without names. */
 extern const struct directive directives[];
 
-/* NULL: the name is unknown, and concerns access. */
+/* NULL: the name is unknown, and concerns access or is one slip from a known
+ * one. */
 const struct directive *directives_find(const char *name);
 
 #endif

@@ -120,11 +120,12 @@ static int check_name(const char *word, size_t n_words,
                        is_named ? (int)size : 0, word,
                        is_named ? "..." : "a word");
     }
-    return d != NULL ? 0
-                     : err_set(info, ERR_INVALID,
-                               "%.64s is unknown, and may restrict access: "
-                               "correct or remove it",
-                               word);
+    return d != NULL
+               ? 0
+               : err_set(info, ERR_INVALID,
+                         "%.64s is unknown, and may protect data or access: "
+                         "correct or remove it",
+                         word);
 }
 
 static void hash_password(const char *password, char out[65])

@@ -226,6 +226,7 @@ class Launcher(unittest.TestCase):
             f'--requirepass={SECRET}': 'requirepass... is not',
             **{f'--{name} {SECRET}': f'{name} is unknown' for name in (
                 'requirepas', 'requirpass', 'bnid', 'usr', 'tls-groups', 'rdma-port',
+                'appendonyl',
                 'protected_mode', 'allowed-addresses', 'rename-commands', 'acl-file')},
             '--preload-file rdb:f': '--restore', 'many': 'more than 1024 directives',
             f'--user default on >{SECRET}': 'ACL SETUSER', '--aclfile f': 'aclfile is not',
