@@ -66,14 +66,15 @@ static size_t skip_digits(const char *data, size_t size, size_t at)
     return at;
 }
 
-/* Whether the text is a sign and a decimal number, such as -40 or -1.5e+3. */
-static bool is_signed_number(const char *data, size_t size)
+/* Whether the text is a number such as -40 or -1.5e+3. A plus sign usually
+ * begins a phone number, which a spreadsheet would change. */
+static bool is_negative_number(const char *data, size_t size)
 {
     size_t at = skip_digits(data, size, 1);
     if (at < size && data[at] == '.') {
         at = skip_digits(data, size, at + 1);
     }
-    if ((*data != '-' && *data != '+') || at == 1 || data[at - 1] == '.') {
+    if (*data != '-' || at == 1 || data[at - 1] == '.') {
         return false;
     }
     if (at + 1 < size && (data[at] == 'e' || data[at] == 'E')) {
@@ -92,7 +93,7 @@ static inline bool is_formula(const char *data, size_t size, size_t at,
     static const bool is_sign[256] = {
         ['='] = true, ['+'] = true, ['-'] = true, ['@'] = true};
     if (!is_sign[(unsigned char)data[at]] ||
-        (at == 0 && is_signed_number(data, size))) {
+        (at == 0 && is_negative_number(data, size))) {
         return false;
     }
     while (at > 0 && (data[at - 1] == ' ' || data[at - 1] == '"')) {

@@ -428,6 +428,9 @@ class Import(unittest.TestCase):
         data = commands('SELECT 0', 'SET a 1', 'SADD s m', 'SPEXPIREAT s 7258118400000 MEMBERS 1 m')
         self.check_refused(data, "SPEXPIREAT.*key 's'.*BGREWRITEAOF")
         self.check(data, {b'a': b'1'}, '--partial', note='SPEXPIREAT')
+        data = commands('SELECT 0', 'SET a 1', 'RPUSH from x y', 'RPUSH to z',
+                        'LMOVEM from to LEFT RIGHT COUNT 2 OBO')
+        self.check(data, {b'a': b'1'}, '--partial', note='LMOVEM')
 
     def test_compressed_file_of_valkey_is_named(self):
         self.check_refused(b'VCS\1\1\0\1\4"M\x18' + bytes(30), 'rdbcompression', name='dump.rdb')
@@ -452,8 +455,9 @@ class Import(unittest.TestCase):
                              (2, ['--pipe']))
 
     def test_plain_number_is_no_formula(self):
-        numbers = '-40', '+5', '-1.5', '-.5', '-2e-3', '-1E10'
-        formulas = '-', '-.', '-1+1', '-1e', '-1e+', '-e5', '-1.5.', '-inf', '-1,2', '=1', '-1 '
+        numbers = '-40', '-1.5', '-.5', '-2e-3', '-1E10'
+        formulas = ('-', '-.', '-1+1', '-1e', '-1e+', '-e5', '-1.5.', '-inf', '-1,2', '=1', '-1 ',
+                    '+4915112345')
         wanted = {text.encode(): text.encode() for text in numbers + formulas} | {b'\xff': b'-7'}
         self.node.mset(wanted)
         for name, delimiter in ('o.csv', ','), ('o.tsv', '\t'):
