@@ -137,12 +137,14 @@ def take_cut_turn(store: ConcordKV, n_keys: int, n_changed: int) -> Sample:
     await_quiet()
     joined_at = time.time()
     common.run('ip', 'link', 'set', port, 'up')
-    common.wait(lambda: follower_has(store, keys, new), 'return of the follower')
+    common.wait(lambda: follower_has(store, keys[-1:], new[-1:]), 'return of the follower')
+    seconds = time.time() - joined_at
+    require(follower_has(store, keys, new), 'the follower differs from the leader')
     began, loaded = ([e for e in common.events(store.follower, name) if e['at'] > joined_at]
                      for name in ('snapshot_fetch_started', 'snapshot_loaded'))
     require(began and loaded and loaded[-1]['skipped'] > 0, 'the follower has got no delta')
-    return {'MiB': loaded[-1]['fetched_bytes'] / MIB, 'keys': n_keys,
-            'ms': 1000 * (loaded[-1]['at'] - began[0]['at'])}
+    return {'MiB': loaded[-1]['fetched_bytes'] / MIB, 'keys': n_keys, 'ms': 1000 * seconds,
+            'delta_ms': 1000 * (loaded[-1]['at'] - began[0]['at'])}
 
 
 def cut_turns(args: argparse.Namespace) -> Iterator[tuple[str, dict[str, Sample]]]:
@@ -212,9 +214,10 @@ def restart_table(r: Results) -> str:
 
 
 def cut_table(r: Results) -> str:
-    return table(('keys', 'fetched, MiB', 'median, ms', 'slowest round, ms'), [
+    return table(('keys', 'fetched, MiB', 'time, ms', 'slowest round, ms', 'fetch and load, ms'), [
         (f'{r.values(row, "keys")[0]:,.0f}', arrow(r.values(row, 'MiB')),
-         arrow(r.values(row, 'ms')), arrow(r.values(row, 'ms', pick=max)))
+         arrow(r.values(row, 'ms')), arrow(r.values(row, 'ms', pick=max)),
+         arrow(r.values(row, 'delta_ms')))
         for row in CUT_OFF if row in r.rows])
 
 
@@ -240,7 +243,8 @@ Redis has `repl-diskless-sync-delay 0`. The *tuned* replica keeps no files, and 
 uncompressed copy straight from the socket.
 
 A follower that was only cut off still has its data in memory, so it reads only the delta.
-This is the time from the start of the fetch until it has loaded the same number of changes:
+Here it gets the same number of changes in both rows. The time begins when its link returns, and \
+most of it passes until the nodes reconnect.
 
 {cut_table(r)}\
 '''
