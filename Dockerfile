@@ -69,7 +69,7 @@ RUN /tmp/image-dropin-setup && apt-get -q update && \
     { [ -e /usr/bin/valkey-cli ] || ln -s redis-cli /usr/bin/valkey-cli; } && \
     apt-get clean && rm -rf /var/lib/apt/lists/* /tmp/*
 LABEL concordkv.image=dropin
-ENV CONCORDKV_CLIENT_LIST_FD_FIRST=yes CONCORDCTL_VOLUME=/data
+ENV CONCORDCTL_VOLUME=/data
 VOLUME /data
 WORKDIR /data
 EXPOSE 6379

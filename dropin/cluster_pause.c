@@ -108,7 +108,7 @@ static int ask_endpoint(const struct cluster_pause *p, size_t i,
 {
     static const char *const command[] = {"INFO", "clients", "replication",
                                           NULL};
-    char address[ENDPOINT_TEXT_MAX], actions[INFO_WORD_MAX];
+    char address[ENDPOINT_TEXT_MAX];
     const char *reply = ask(p, i, command);
     struct node_info node;
 
@@ -129,10 +129,6 @@ static int ask_endpoint(const struct cluster_pause *p, size_t i,
                        "%s is no member of a cluster: name only the members "
                        "in " GROWTH_ENDPOINTS,
                        address);
-    }
-    if (*info_text(reply, "paused_actions", actions, sizeof actions) == '\0') {
-        return err_set(info, ERR_IO,
-                       "%s cannot report a pause: upgrade it to 1.2", address);
     }
     if (i > 0 && strcmp(node.cluster_id, s->cluster_id) != 0) {
         return err_set(info, ERR_INVALID,

@@ -228,28 +228,16 @@ void cluster_view_find_leader(struct cluster_view *view)
     }
 }
 
-/* Any node may say so, because a leader of release 1.1 does not. */
-static bool is_seen_loading(const struct cluster_view *view, uint64_t id)
-{
-    for (size_t i = 0; i < view->n_nodes; i++) {
-        const struct info_voter *seen = info_voter(&view->nodes[i].info, id);
-        if (strcmp(seen->state, "loading") == 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* A sick or loading node runs, although it may not reply. */
 static void find_running(struct cluster_view *view)
 {
     const struct node_info *witness = cluster_view_witness(view);
     for (size_t i = 0; i < view->n_nodes; i++) {
         struct cluster_node *node = &view->nodes[i];
-        node->is_up |= !node->reachable &&
-                       info_is_sick(info_voter(witness, node->info.node_id));
+        const struct info_voter *seen = info_voter(witness, node->info.node_id);
+        node->is_up |= !node->reachable && info_is_sick(seen);
         node->is_loading =
-            !node->reachable && is_seen_loading(view, node->info.node_id);
+            !node->reachable && strcmp(seen->state, "loading") == 0;
     }
 }
 

@@ -164,7 +164,8 @@ static struct bytes take_frames(struct gateway *g, struct node *node,
         }
         body = (struct bytes){rest.data + LINK_DOWN_BYTES, head.small};
         rest = bytes_after(rest, LINK_DOWN_BYTES + body.size);
-        if (head.kind == LINK_STATUS && !node->has_options) {
+        if (head.kind == LINK_STATUS &&
+            !(node->has_options && link_has_mark(&head))) {
             choice_drop(g, node, "the node is too old; upgrade it");
         } else if (head.kind == LINK_STATUS) {
             choice_note_time(g);

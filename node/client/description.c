@@ -61,7 +61,6 @@ void description_put(struct buffer *b, const struct session *of)
     const struct command_queue *q = client_of(of)->transaction.queue;
     const uint64_t *n = client_of(of)->subscriber.n;
     char command[COMMAND_NAME_MAX] = "NULL";
-    bool fd_first = of->core->options.client_list_fd_first;
     if (of->last_command != NULL) {
         (void)command_name_lower(of->last_command->name, command);
     }
@@ -72,9 +71,7 @@ void description_put(struct buffer *b, const struct session *of)
     if (of->local[0] != '\0') {
         put_name(b, " laddr=", bytes_of(of->local));
     }
-    if (fd_first) {
-        buffer_printf(b, " fd=%d", of->fd);
-    }
+    buffer_printf(b, " fd=%d", of->fd);
     put_name(b, " name=", of->labels[SESSION_NAME]);
     buffer_printf(b, " age=%" PRIu64 " idle=%" PRIu64 " flags=%s db=%u",
                   client_age_s(of), (now - of->used_ms) / 1000, flags_of(of),
@@ -91,9 +88,6 @@ void description_put(struct buffer *b, const struct session *of)
     put_name(b, " lib-ver=", of->labels[SESSION_LIB_VERSION]);
     buffer_printf(b, " resp=%d", of->resp3 ? 3 : 2);
     /* Programs read the line by position, so new fields go to its end. */
-    if (!fd_first) {
-        buffer_printf(b, " fd=%d", of->fd);
-    }
     buffer_printf(b, " events=%s%s", of->ending || of->input_ended ? "" : "r",
                   buffer_size(&of->output) > 0 ? "w" : "");
     buffer_printf(b, " redir=%" PRId64,

@@ -1,7 +1,6 @@
 /*
  * The summary that a node sends to the other members once a second, so that the
- * status page of any node shows the whole cluster. Only its version has another
- * use: it selects the dialect (node/replica/dialect.h).
+ * status page of any node shows the whole cluster.
  *
  * Layout of the body of WIRE_SUMMARY:
  *   u8 n, n * varint: the numbers of SUMMARY_NUMBERS

@@ -99,9 +99,8 @@ struct service_options {
     bool input_uses_free_memory; /* see core_input_max */
     /* The bytes of recent changes that are kept for the command CHANGES. */
     uint64_t changes_bytes;
-    uint64_t slowlog_us;       /* SLOWLOG records requests this slow */
-    uint64_t slowlog_max;      /* entries that SLOWLOG keeps; 0: none */
-    bool client_list_fd_first; /* fd= precedes name=, as in Redis */
+    uint64_t slowlog_us;  /* SLOWLOG records requests this slow */
+    uint64_t slowlog_max; /* entries that SLOWLOG keeps; 0: none */
     /* The ids of clients follow this number; only service_new reads it. It
      * differs after a restart, so that an old id names no other client. */
     uint64_t id_base;

@@ -66,10 +66,10 @@ void upgrade_reached(struct core *s, unsigned level);
 void upgrade_set_limit(struct core *s, const struct upgrade_limit *limit);
 /* As leader, propose a higher level if the members allow one. */
 void upgrade_poll(struct core *s);
-/* As leader, check that the cluster has the level that a write needs, and
- * LEVEL_SERVED, before proposing the write. Errors: ERR_VERSION a member holds
- * the level back; ERR_BUSY the level is about to rise or is not known yet, so
- * retry; those of leader_propose. */
+/* As leader, check that the cluster has the level that a write needs, before
+ * proposing the write. Errors: ERR_VERSION a member holds the level back;
+ * ERR_BUSY the level is about to rise or is not known yet, so retry; those of
+ * leader_propose. */
 int upgrade_admit(struct core *s, unsigned level);
 /* The level at which this node encodes a write. */
 uint8_t upgrade_write_level(const struct core *s);

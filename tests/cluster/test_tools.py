@@ -94,15 +94,6 @@ class Tools(unittest.TestCase):
             fd = fields(c.call('CLIENT', 'INFO'))['fd']
             self.assertIn('socket:', os.readlink(f'/proc/{self.node.process.pid}/fd/{fd}'))
 
-    def test_option_moves_fd_to_the_end(self):
-        self.node.call('CONFIG', 'SET', 'client-list-fd-first', 'no')
-        self.addCleanup(self.node.call, 'CONFIG', 'SET', 'client-list-fd-first', 'yes')
-        for server in self.both:
-            line = server.call('CLIENT', 'INFO')
-            self.assertEqual(list(fields(line))[:len(IN_ORDER)],
-                             IN_ORDER[:3] + IN_ORDER[4:] + ['fd'])
-            self.assertEqual(line.count(' fd='), 1)
-
     def test_no_module_is_listed_or_loaded(self):
         for server in self.both:
             self.assertEqual(server.call('MODULE', 'LIST'), [])

@@ -30,8 +30,8 @@ static void send_all(struct node *n, const uint8_t *data, size_t size)
     uint32_t argc;
     size_t used;
 
-    link_encode_up(
-        &(struct link_head){.kind = LINK_PING, .flags = LINK_DETAILED}, ping);
+    link_encode_up(&(struct link_head){.kind = LINK_PING, .flags = LINK_MARK},
+                   ping);
     (void)session_submit(n->a->session, 1, &(struct bytes){ping, sizeof ping});
     resp_parser_init(&p, &resp_login_limits);
     for (; size > 0 && session_ready(n->a->session) &&

@@ -121,6 +121,17 @@ static inline struct caller *open_client(const char *requests)
     return c;
 }
 
+/* The same, but its requests are sent singly, as after a refused batch. */
+static inline struct caller *open_unbatched(const char *requests)
+{
+    struct caller *c = open_client("");
+
+    batch_note_refusal(c, UINT16_MAX);
+    caller_input(c, bytes_of(requests));
+    gateway_check_flush(gateway);
+    return c;
+}
+
 /* The clients to which the frames of tests/golden/link_down-v1 belong. */
 static inline void open_golden_clients(struct caller *out[3])
 {

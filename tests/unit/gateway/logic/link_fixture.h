@@ -66,7 +66,7 @@ static inline void put_status_with(unsigned node, uint8_t flags, uint64_t term,
     }
     put(node,
         (struct link_head){.kind = LINK_STATUS,
-                           .flags = flags,
+                           .flags = flags | LINK_MARK,
                            .client = term,
                            .number = 1 << 20},
         (struct bytes){body, (size_t)(w.at - body)});

@@ -97,10 +97,24 @@ static void test_gateway_long_admin_command_delays_a_move_briefly(void **state)
 static void test_gateway_node_without_options_is_too_old(void **state)
 {
     (void)state;
-    put(0, (struct link_head){.kind = LINK_STATUS, .flags = LEADS, .client = 1},
+    put(0,
+        (struct link_head){
+            .kind = LINK_STATUS, .flags = LEADS | LINK_MARK, .client = 1},
         bytes_of(""));
     assert_null(gateway->choice.active);
     assert_int_equal(gateway->nodes[0].state, NODE_DOWN);
+    assert_non_null(strstr(last_event, "the node is too old; upgrade it"));
+}
+
+static void test_gateway_node_without_the_mark_is_too_old(void **state)
+{
+    (void)state;
+    put(0, (struct link_head){.kind = LINK_OPTIONS}, bytes_of(""));
+    put(0,
+        (struct link_head){
+            .kind = LINK_STATUS, .flags = LEADS | 64, .client = 1},
+        bytes_of(""));
+    assert_null(gateway->choice.active);
     assert_non_null(strstr(last_event, "the node is too old; upgrade it"));
 }
 
@@ -148,6 +162,7 @@ int main(void)
         TEST(test_gateway_repeatable_request_delays_no_move),
         TEST(test_gateway_long_admin_command_delays_a_move_briefly),
         TEST(test_gateway_node_without_options_is_too_old),
+        TEST(test_gateway_node_without_the_mark_is_too_old),
         TEST(test_gateway_silent_old_leader_is_left_at_once),
     };
 

@@ -102,7 +102,7 @@ static void test_gateway_declined_batches_are_tried_less_often(void **state)
     for (unsigned i = 0; i < 300; i++) {
         caller_input(c, bytes_of("GET k\nINCR n\n"));
     }
-    put_status(0, LEADS | LINK_EXTENDED | LINK_TAKES_BATCHES, 1);
+    put_status(0, LEADS, 1);
     put_changed("+OK\r\n");
     for (unsigned i = 0; i < 610 && caller_first(c) != NULL; i++) {
         put_to(c, LINK_REPLY, "*0\r\n");

@@ -41,7 +41,7 @@ static void test_gateway_golden_extended_frames_are_understood(void **state)
 
     (void)state;
     open_golden_clients(c);
-    put_status(0, LEADS | LINK_EXTENDED | LINK_TAKES_BATCHES, 1);
+    put_status(0, LEADS, 1);
     put_changed("+OK\r\n");
     put_to(c[0], LINK_PIECE_DOWN, ":12");
     put_to(c[0], LINK_PIECE_TAKEN, "");

@@ -105,14 +105,12 @@ static void test_gateway_changes_hold_reads_only_with_block(void **state)
     assert_int_equal(take_requests("CHANGES"), 2);
 }
 
-enum { BATCHES = LEADS | LINK_EXTENDED | LINK_TAKES_BATCHES };
-
 /* Its pipeline is on the link, as one batch. */
 static struct caller *open_batch(const char *requests)
 {
     struct caller *c = open_client(requests);
 
-    put_status(0, BATCHES, 1);
+    put_status(0, LEADS, 1);
     put_changed("+OK\r\n");
     assert_int_equal(caller_first(c)->role, CALL_BATCH);
     (void)take_requests("");

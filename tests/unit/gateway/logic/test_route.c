@@ -56,7 +56,7 @@ static void answer_if_due(unsigned i)
         "");
     put(i,
         (struct link_head){.kind = LINK_STATUS,
-                           .flags = nodes[i].flags | LINK_TRUSTED,
+                           .flags = nodes[i].flags | LINK_TRUSTED | LINK_MARK,
                            .client = 1,
                            .number = 1 << 20},
         "cluster1its name");

@@ -9,7 +9,7 @@ static void test_gateway_write_without_a_free_slot_waits(void **state)
     (void)state;
     put_status(0, LEADS, 1);
     for (unsigned i = 0; i <= HALF / PIPELINE; i++) {
-        struct caller *c = open_client("");
+        struct caller *c = open_unbatched("");
 
         for (unsigned j = 0; j < PIPELINE; j++) {
             caller_input(c, bytes_of("INCR n\n"));
@@ -37,7 +37,7 @@ static void test_gateway_write_without_a_free_slot_waits(void **state)
 
 static void test_gateway_refused_session_fails_only_writes(void **state)
 {
-    struct caller *c = open_client("INCR n\nGET n\n");
+    struct caller *c = open_unbatched("INCR n\nGET n\n");
 
     (void)state;
     put_status(0, LEADS, 1);

@@ -142,7 +142,7 @@ static void test_gateway_write_just_before_a_timeout_is_delayed(void **state)
  * this long. */
 static bool is_sent_after_silence(const char *requests, uint64_t silence_ms)
 {
-    struct caller *c = open_client(requests);
+    struct caller *c = open_unbatched(requests);
 
     for (uint64_t end_ms = now_ms + silence_ms; now_ms < end_ms;) {
         tick();

@@ -54,9 +54,8 @@ void put_kind(struct node *n, enum link_up_kind kind, uint64_t number,
 void put_ping(struct client *c, uint64_t settled)
 {
     put(c,
-        (struct link_head){.kind = LINK_PING,
-                           .flags = (uint8_t)LINK_EXTENDED | LINK_DETAILED,
-                           .number = settled},
+        (struct link_head){
+            .kind = LINK_PING, .flags = LINK_MARK, .number = settled},
         "");
 }
 

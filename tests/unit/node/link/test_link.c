@@ -320,8 +320,7 @@ static void test_link_golden_extended_frames_are_answered(void **state)
     struct node *n = open_link(open_leader(state));
 
     n->replica.memory_max = 0; /* near a limit, batches are declined */
-    put(n->a, (struct link_head){.kind = LINK_PING, .flags = LINK_EXTENDED},
-        "");
+    put(n->a, (struct link_head){.kind = LINK_PING, .flags = 64}, "");
     put_kind(n, LINK_BATCH, ++last_sequence,
              "\"\\x02\\x00\\x02\\x00\\x01\\x00\" GET n INCR n SAVE");
     expect_frame(n->a, LINK_REPLY, "*2\r\n$-1\r\n:1\r\n");
@@ -343,10 +342,7 @@ static void open_detailed(struct node *n, const char *gateway,
                           const char *addresses)
 {
     session_set_address(n->a->session, gateway, "192.0.2.1:6379");
-    put(n->a,
-        (struct link_head){.kind = LINK_PING,
-                           .flags = (uint8_t)LINK_EXTENDED | LINK_DETAILED},
-        "");
+    put(n->a, (struct link_head){.kind = LINK_PING, .flags = LINK_MARK}, "");
     put_kind(n, LINK_CLOSE, 0, "");
     put_kind(n, LINK_OPEN, 9000, addresses);
 }
@@ -446,8 +442,7 @@ static void test_link_old_gateway_is_rejected(void **state)
 {
     struct node *n = open_leader(state);
 
-    put(n->a, (struct link_head){.kind = LINK_PING, .flags = LINK_EXTENDED},
-        "");
+    put(n->a, (struct link_head){.kind = LINK_PING, .flags = 64}, "");
     expect(n->a, "-ERR the gateway is too old; upgrade it\r\n");
     assert_null(n->a->session->gateway_link);
 }

@@ -176,6 +176,7 @@ static void report(uint64_t id)
     m = harness_message(WIRE_FITNESS);
     m.from = id;
     m.as.fitness.head = followers[id].fitness;
+    m.as.fitness.head.can_help &= !followers[id].fitness.is_loading;
     m.as.fitness.links = (struct bytes){links, sizeof links};
     diagnosis_received(s.r, &m);
 }
@@ -730,7 +731,6 @@ static void test_handover_stop_waits_for_a_voter_that_has_loaded(void **state)
     harness_close(&s);
 }
 
-/* They report can_help, as release 1.1 does. */
 static void test_handover_slow_leader_stays_while_the_others_load(void **state)
 {
     (void)state;

@@ -407,7 +407,6 @@ static void test_deferred_load_votes_but_campaigns_afterwards(void **state)
     assert_int_equal(replica_applied(s.r), 0);
     harness_advance(&s, 500);
     assert_true(replica_diagnosis(s.r, s.options.id)->report.is_loading);
-    /* So a leader of release 1.1 does not call it healthy either. */
     assert_false(replica_diagnosis(s.r, s.options.id)->report.can_help);
     harness_clear_sent(&s);
     end_load(REPLICA_STARTED);

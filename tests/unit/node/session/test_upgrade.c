@@ -119,7 +119,6 @@ static void test_upgrade_old_release_is_named_before_others(void **state)
     assert_int_equal(limit.node, 2);
 }
 
-/* A leader of the last release may keep the cluster below LEVEL_SERVED. */
 static void test_upgrade_follower_returns_the_leaders_reason(void **state)
 {
     struct node *f = open_below_level(state, 2);
@@ -154,15 +153,13 @@ static void test_upgrade_first_write_waits_for_the_level(void **state)
     expect(l->a, OK);
 }
 
-/* A follower of the last release encodes at the level that it has applied. */
+/* A follower encodes a write before it learns that the level has risen. */
 static void test_upgrade_old_write_is_logged_at_the_served_level(void **state)
 {
     struct node *l = open_below_level(state, 1);
 
-    assert_int_equal(propose_old_write(l), ERR_BUSY);
-    assert_int_equal(l->replica.n_entries, 1);
-    apply(l, 1);
     assert_int_equal(propose_old_write(l), 0);
+    assert_entry(l, 0, PROPOSAL_LEVEL);
     assert_entry(l, 1, PROPOSAL_COMMAND);
 }
 
