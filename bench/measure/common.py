@@ -220,11 +220,10 @@ class Cluster(testbed.Cluster):  # type: ignore
 
 @contextlib.contextmanager
 def cluster(port: int, options: Words = (), client_options: Words = (), *,
-            namespaces: bool = False, parent: Optional[Path] = None,
-            programs: Path = BIN, ids: Sequence[int] = NODES,
+            namespaces: bool = False, programs: Path = BIN, ids: Sequence[int] = NODES,
             disk: Callable[[Path], ContextManager[object]] = contextlib.nullcontext,
             ) -> Iterator[Cluster]:
-    """Run a healthy cluster with its data in `parent`, by default $TMPDIR.
+    """Run a healthy cluster with its data in $TMPDIR.
 
     Each node uses two ports from `port` on. With `namespaces`, the nodes are spread over the
     zones 1 to 3. `disk` is entered with the data directory of each node, before the node starts.
@@ -238,7 +237,7 @@ def cluster(port: int, options: Words = (), client_options: Words = (), *,
     zones = {n: (n - 1) % len(NODES) + 1 if namespaces else 0 for n in ids}
     peers = {n: address_in(zones[n], port + len(ids) - 1 + n) for n in ids}
     members = ','.join(f'{n}={peers[n]}' for n in ids)
-    with tempfile.TemporaryDirectory(prefix='concordkv-bench-', dir=parent) as folder, \
+    with tempfile.TemporaryDirectory(prefix='concordkv-bench-') as folder, \
             Cluster(programs, folder, inside(zones[ids[0]]), client_options) as made:
         for n in ids:
             made.enter_context(disk(made.dir / f'n{n}'))

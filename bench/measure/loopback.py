@@ -16,7 +16,6 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Callable, NamedTuple, Sequence
 
-import backlog
 import common
 import job_rates
 import speed_chart
@@ -104,7 +103,7 @@ def prepare(args: argparse.Namespace) -> None:
     if 'jobs' in args.loads:
         if shutil.which('sidekiq') is None:
             sys.exit('sidekiq is missing: run scripts/install-deps check')
-        backlog.build_asynq()
+        job_rates.build_asynq()
 
 
 def start(stack: contextlib.ExitStack, programs: Path, port: int, has_single: bool) -> Places:

@@ -28,10 +28,7 @@ DRIVERS, ETCD = common.ROOT / 'bench/drivers/peers', Path('/usr/bin/etcd')
 LOAD = ('--connections', 10, '--think-time', '20ms', '--value-bytes', 2048, '--keys', 100,
         '--warm-up', '1s', '--gap', '500ms')
 SETTINGS = {'CONCORDKV_GATEWAY_ROUTE': 'nearest',
-            'CONCORDKV_BOOTSTRAP_WAIT_MS': '0',  # only shortens the first start
-            # The defaults of Redis, which differ from those of sentinel.sh.
-            'BENCH_DOWN_AFTER_MS': '30000', 'BENCH_FAILOVER_TIMEOUT_MS': '180000',
-            'BENCH_REDIS_OPTIONS': '--appendonly no'}
+            'CONCORDKV_BOOTSTRAP_WAIT_MS': '0'}  # only shortens the first start
 SHARE, BASELINE_S, RUN_LIMIT_S = 0.9, 3, 300
 
 

@@ -47,18 +47,6 @@ add rule inet cut $chain ip daddr $(address "$other") drop"
         nsenter -t "$(pid "$1")" -n nft -f -
 }
 
-# Write the processor time of the benchmark, which started this driver, and of the
-# nodes: seconds, into the file `processor`.
-count_time() {
-    nodes=$(cat "$BENCH_DIR"/node*/pid)
-    for process in "$PPID" $nodes; do
-        sed 's/.*) //' "/proc/$process/stat" 2>/dev/null || :
-    done | awk -v hz="$(getconf CLK_TCK)" '
-        NR == 1 { client = ($12 + $13) / hz; next }
-        { nodes += ($12 + $13) / hz }
-        END { print client, nodes }' >"$BENCH_DIR/processor"
-}
-
 drive() {
     case $1 in
     enter)
@@ -77,7 +65,6 @@ drive() {
     begin) begin_fault "$2" "$3" ;;
     end) end_fault "$2" "$3" ;;
     down)
-        count_time
         for n in $NODES; do kill -KILL "$(pid "$n")"; done
         rm -rf "$BENCH_DIR"/node*/data
         ;;

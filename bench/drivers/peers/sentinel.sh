@@ -1,9 +1,6 @@
 #!/bin/sh
-# Fault driver for a Redis with two replicas and three Sentinels. Settings: those of
-# the Sentinel documentation of Redis, and its default sync policy, once a second. A
-# Redis that was killed returns as a replica. Its Sentinel is not killed with it.
-# BENCH_DOWN_AFTER_MS, BENCH_FAILOVER_TIMEOUT_MS and BENCH_REDIS_OPTIONS change the
-# settings.
+# Fault driver for a Redis with two replicas and three Sentinels, with their default timeouts
+# and no AOF. A Redis that was killed returns as a replica. Its Sentinel is not killed with it.
 set -eu
 here=$(dirname -- "$(realpath -- "$0")")
 . "$here/peer.sh"
@@ -25,8 +22,8 @@ bind $(address "$1")
 port 26379
 protected-mode no
 sentinel monitor main $(address 1) 6379 2
-sentinel down-after-milliseconds main ${BENCH_DOWN_AFTER_MS:-5000}
-sentinel failover-timeout main ${BENCH_FAILOVER_TIMEOUT_MS:-60000}
+sentinel down-after-milliseconds main 30000
+sentinel failover-timeout main 180000
 sentinel parallel-syncs main 1
 END
     # Otherwise it takes 10 s to find them.
@@ -45,7 +42,7 @@ start() {
     shift
     launch "$node" redis-server --bind "$(address "$node")" \
         --protected-mode no --dir "$(disk "$node")/data" --save '' \
-        --appendonly yes --repl-diskless-sync-delay 0 ${BENCH_REDIS_OPTIONS:-} "$@"
+        --repl-diskless-sync-delay 0 "$@"
     start_sentinel "$node"
 }
 

@@ -1,14 +1,10 @@
-"""Celery: the application of the worker. As a program: `load`, `tour` or `fill N`."""
-import base64
-import json
+"""Celery: the application of the worker. As a program: `load` or `tour`."""
 import sys
-import uuid
 
 import journal
 from celery import Celery, chord
 from journal import NODES, URL
 
-BATCH = 1000
 REPORT_BYTES = 10_000_000
 
 if URL:
@@ -49,28 +45,8 @@ def tour():
     result.forget()
 
 
-def fill(n_jobs):
-    """Celery enqueues the first job; the others are copies of its message."""
-    job.delay(0)
-    client = app.backend.client
-    message = json.loads(client.lindex('celery', 0))
-    _, *rest = json.loads(base64.b64decode(message['body']))
-
-    def copy(number):
-        task_id = str(uuid.uuid4())
-        message['body'] = base64.b64encode(json.dumps([[number], *rest]).encode()).decode()
-        message['headers'].update(id=task_id, root_id=task_id, argsrepr=repr((number,)))
-        message['properties'].update(correlation_id=task_id, delivery_tag=str(uuid.uuid4()))
-        return json.dumps(message)
-
-    for first in range(1, n_jobs, BATCH):
-        client.lpush('celery', *map(copy, range(first, min(first + BATCH, n_jobs))))
-
-
 if __name__ == '__main__':
     if sys.argv[1] == 'tour':
         tour()
-    elif sys.argv[1] == 'fill':
-        fill(int(sys.argv[2]))
     else:
         journal.produce(job.delay)

@@ -1,5 +1,5 @@
 <?php
-// The queue of Laravel: `worker`, `load`, `tour` or `fill N`. Without the rest of the framework,
+// The queue of Laravel: `worker`, `load` or `tour`. Without the rest of the framework,
 // this file connects the components, and starts the worker as `artisan queue:work` does.
 use Illuminate\Container\Container;
 use Illuminate\Contracts;
@@ -157,7 +157,7 @@ function tour(Manager $manager, WorkerOptions $options): void
     }
 
     // A newsletter: before it takes a job, a worker moves all due jobs with one script.
-    fill($queue, $name = 'letters-' . getmypid(), Letter::class, N_LETTERS, N_LETTERS);
+    fill($queue, $name = 'letters-' . getmypid(), Letter::class, N_LETTERS);
     for ($i = 0; $i < 3; $i++) {
         worker($manager)->runNextJob('default', $name, $options);
     }
@@ -169,27 +169,22 @@ function tour(Manager $manager, WorkerOptions $options): void
     }
 }
 
-// Add jobs: the first $n_due are delayed and all due, and the others are queued.
+// Add delayed jobs that are all due.
 // Laravel enqueues one job, and the others are copies of it.
-function fill(Contracts\Queue\Queue $queue, string $name, string $class, int $n_jobs, int $n_due): void
+function fill(Contracts\Queue\Queue $queue, string $name, string $class, int $n_jobs): void
 {
     $queue->later(0, new $class(0), queue: $name);
     $redis = $queue->getConnection();
     $job = json_decode($redis->zrange("queues:$name:delayed", 0, 0)[0], true);
     for ($number = 1, $now = time(); $number < $n_jobs;) {
-        $end = min($number + BATCH, $n_jobs, $number < $n_due ? $n_due : $n_jobs);
+        $end = min($number + BATCH, $n_jobs);
         for ($batch = []; $number < $end; $number++) {
             $job['uuid'] = (string) Str::uuid();
             $job['id'] = Str::random(32);
             $job['data']['command'] = serialize(new $class($number));
             $batch[] = json_encode($job);
         }
-        if ($end <= $n_due) {
-            $redis->zadd("queues:$name:delayed", array_fill_keys($batch, $now));
-        } else {
-            $redis->rpush("queues:$name", ...$batch);
-            $redis->rpush("queues:$name:notify", ...array_fill(0, count($batch), 1));
-        }
+        $redis->zadd("queues:$name:delayed", array_fill_keys($batch, $now));
     }
 }
 
@@ -199,5 +194,4 @@ exit(match ($argv[1]) {
     'worker' => worker($manager)->daemon('default', 'default', $options),
     'load' => produce($manager->getConnection()),
     'tour' => tour($manager, $options),
-    'fill' => fill($manager->getConnection(), 'default', Job::class, $argv[2], getenv('APP_DUE')),
 } ?? 0);

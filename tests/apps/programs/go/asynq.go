@@ -75,22 +75,11 @@ func asynqTour() {
 	}
 }
 
-// asynqFill schedules as many jobs as the second argument says. They are kept after they have run.
-func asynqFill() {
-	const nThreads = 256
-	options := asynqOptions()
-	options.PoolSize = nThreads
-	asynqEnqueue(options, nThreads, asynq.ProcessIn(time.Second), asynq.Retention(24*time.Hour))
-}
-
 // asynqQueue enqueues as many jobs as the second argument says, with the default options.
 func asynqQueue() {
-	asynqEnqueue(asynqConnection(), 64)
-}
-
-func asynqEnqueue(connection asynq.RedisConnOpt, nThreads int, options ...asynq.Option) {
+	const nThreads = 64
 	nJobs := must(strconv.Atoi(os.Args[2]))
-	producer := asynq.NewClient(connection)
+	producer := asynq.NewClient(asynqConnection())
 	var threads sync.WaitGroup
 	threads.Add(nThreads)
 	for first := range nThreads {
@@ -98,7 +87,7 @@ func asynqEnqueue(connection asynq.RedisConnOpt, nThreads int, options ...asynq.
 			defer threads.Done()
 			for ; job < nJobs; job += nThreads {
 				id := fmt.Sprint(job)
-				_, err := producer.Enqueue(asynq.NewTask("job", []byte(id), options...), asynq.TaskID(id))
+				_, err := producer.Enqueue(asynq.NewTask("job", []byte(id)), asynq.TaskID(id))
 				// A conflict means that go-redis has repeated the request.
 				if !errors.Is(err, asynq.ErrTaskIDConflict) {
 					check(err)

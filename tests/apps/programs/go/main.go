@@ -91,8 +91,7 @@ func clients(n int, step func(c client, i int)) {
 func main() {
 	map[string]func(){
 		"asynq": asynqLoad, "asynq-worker": asynqWorker, "asynq-tour": asynqTour,
-		"asynq-fill": asynqFill, "asynq-queue": asynqQueue, "asynq-drain": asynqDrain,
+		"asynq-queue": asynqQueue, "asynq-drain": asynqDrain,
 		"redsync": redsyncLoad, "redis_rate": rateLoad, "rueidis": rueidisLoad,
-		"plain": plainLoad, "plain-worker": plainWorker,
 	}[os.Args[1]]()
 }
