@@ -161,10 +161,13 @@ static void describe(const struct raftlog *log, struct frame_header *h,
 /* Whether to try to compress the frame of this plan. */
 static bool tries_compression(struct raftlog *log, const struct plan *p)
 {
+    bool fits = log->options.compresses_large
+                    ? p->body_bytes <= FRAME_RAW_BYTES_MAX
+                    : p->payload <= COMPRESS_PAYLOAD_MAX &&
+                          p->body_bytes <= FRAME_RAW_BYTES_PORTABLE;
+
     return log->options.compresses && !log->active->prevents_compression &&
-           frame_size(p->body_bytes, log->align) > log->align &&
-           p->payload <= COMPRESS_PAYLOAD_MAX &&
-           p->body_bytes <= FRAME_RAW_BYTES_MAX &&
+           frame_size(p->body_bytes, log->align) > log->align && fits &&
            lz4_policy_tries(&log->commit.compression);
 }
 

@@ -77,6 +77,9 @@ struct raftlog_options {
      * persisted, under any policy. */
     uint64_t sync_kinds;
     bool compresses; /* see raftlog_set_compression */
+    /* Then also compress frames above 1 MiB of payload. That can block an
+     * append for long, and releases before 1.3 refuse those above 2 MiB. */
+    bool compresses_large;
 };
 
 /* Largest payload of an entry. */
@@ -333,6 +336,9 @@ void raftlog_retry_file(struct raftlog *log);
 /* Wait until raftlog_poll has something to do, for owners without a loop. May
  * run during other calls. Errors: ERR_AGAIN after timeout_ms. */
 int raftlog_wait(const struct raftlog *log, int timeout_ms);
+/* While on, the writes that begin are left to the next raftlog_wait, which
+ * executes them in its caller's thread. Call raftlog_poll after it. */
+void raftlog_set_awaited(struct raftlog *log, bool is_awaited);
 /* Whether a write or sync is in flight. */
 bool raftlog_is_writing(const struct raftlog *log);
 /* Bytes of entries that are appended and not written. */

@@ -25,7 +25,10 @@ enum {
     SEGMENT_HEADER_SIZE = 128,
     FRAME_HEADER_SIZE = 112,
     FRAME_BYTES_MAX = 0x7ffff000,
-    FRAME_RAW_BYTES_MAX = 2 * 1024 * 1024 /* of a compressed body */
+    /* Of a compressed body: the most that this release reads, and the most that
+     * every release reads. */
+    FRAME_RAW_BYTES_MAX = 512 * 1024 * 1024,
+    FRAME_RAW_BYTES_PORTABLE = 2 * 1024 * 1024
 };
 
 /* The first block of a segment file. */

@@ -149,13 +149,18 @@ void raftlog_set_limit(struct raftlog *log, const struct budget_limit *limit)
 
 void raftlog_leave_free(struct raftlog *log, uint64_t bytes)
 {
-    if (bytes > log->sizing.left_free_bytes) {
-        space_cancel_prepare(log);
-        log->sizing.limit.bytes = 0;
-    }
-    log->sizing.left_free_bytes = bytes;
+    struct sizing *z = &log->sizing;
+    bool is_more = bytes > z->left_free_bytes;
+
+    z->limit.bytes = is_more ? 0 : z->limit.bytes;
+    z->left_free_bytes = bytes;
     measure_volume(log);
     sizing_update(log);
+    if (is_more && log->requested_bytes == 0 &&
+        log->n_segments + log->n_pool >= 2 &&
+        log->stats.bytes_on_disk + z->job_bytes > z->limit.bytes) {
+        space_cancel_prepare(log);
+    }
 }
 
 struct raftlog_usage raftlog_usage(const struct raftlog *log)

@@ -53,6 +53,11 @@ int raftlog_wait(const struct raftlog *log, int timeout_ms)
     return file_queue_wait(log->queue, timeout_ms);
 }
 
+void raftlog_set_awaited(struct raftlog *log, bool is_awaited)
+{
+    file_queue_set_awaited(log->queue, is_awaited);
+}
+
 bool raftlog_is_writing(const struct raftlog *log)
 {
     return commit_busy(log);

@@ -170,6 +170,10 @@ bool file_queue_is_busy(const struct file_queue *q);
 /* Take the next completion; false: there is none. */
 bool file_queue_reap(struct file_queue *q, struct file_completion *out);
 /* Wait until file_queue_fd is readable. Errors: ERR_AGAIN after timeout_ms. */
-int file_queue_wait(const struct file_queue *q, int timeout_ms);
+int file_queue_wait(struct file_queue *q, int timeout_ms);
+/* While on, new operations do not wake the thread: the next file_queue_wait
+ * executes them instead, without a time limit. Reap after that call, because
+ * file_queue_fd does not report them. */
+void file_queue_set_awaited(struct file_queue *q, bool is_awaited);
 
 #endif

@@ -2,7 +2,10 @@
  *
  * The owner fills a slot of the ring and posts a semaphore; the thread executes
  * the slots in order and signals an eventfd after each. Two atomic counters
- * decide which of them may access a slot, so no lock is needed.
+ * decide which of them may access a slot, so the owner needs no lock.
+ *
+ * An awaited operation gets no post, and file_queue_wait executes one slot in
+ * its place. Both always take the oldest slot, so the order stays.
  *
  * After the first failure the thread accesses no file: a failed sync may have
  * dropped earlier pages, so a later success would prove nothing. */
@@ -34,10 +37,13 @@ struct operation {
 struct file_queue {
     struct operation ring[FILE_QUEUE_DEPTH_MAX];
     unsigned n_submitted; /* atomic, changed by the owner */
-    unsigned n_done;      /* atomic, changed by the thread */
+    unsigned n_done;      /* atomic, changed under `turn` */
     unsigned n_reaped;    /* owner only */
-    int failed;           /* thread only: errno of the first failure */
-    sem_t work;           /* posted for each operation, and to stop */
+    bool is_awaited;      /* owner only */
+    unsigned n_awaited;   /* atomic; operations for file_queue_wait */
+    int failed;           /* under `turn`: errno of the first failure */
+    pthread_mutex_t turn; /* held while an operation is executed */
+    sem_t work;           /* posted for each other operation, and to stop */
     int event_fd;
     pthread_t thread;
 };
@@ -86,19 +92,15 @@ static uint64_t now_us(void)
     return (uint64_t)t.tv_sec * 1000000 + (uint64_t)t.tv_nsec / 1000;
 }
 
-static void *thread_main(void *arg)
+/* Execute the oldest operation. Returns false if there is none. */
+static bool run_next(struct file_queue *q)
 {
-    struct file_queue *q = arg;
+    pthread_mutex_lock(&q->turn);
+    struct operation *op = slot(q, q->n_done);
+    bool exists =
+        q->n_done != __atomic_load_n(&q->n_submitted, __ATOMIC_ACQUIRE);
 
-    for (;;) {
-        struct operation *op = slot(q, q->n_done);
-
-        while (sem_wait(&q->work) != 0) {
-            assert(errno == EINTR);
-        }
-        if (q->n_done == __atomic_load_n(&q->n_submitted, __ATOMIC_ACQUIRE)) {
-            return NULL; /* posted by file_queue_free */
-        }
+    if (exists) {
         if (q->failed == 0) {
             uint64_t started_us = now_us();
 
@@ -108,6 +110,33 @@ static void *thread_main(void *arg)
         op->result.os_error = q->failed;
         op->result.status = err_from_errno(q->failed);
         __atomic_store_n(&q->n_done, q->n_done + 1, __ATOMIC_RELEASE);
+    }
+    pthread_mutex_unlock(&q->turn);
+    return exists;
+}
+
+/* Returns false if no operation was awaited. */
+static bool run_awaited(struct file_queue *q)
+{
+    unsigned n = __atomic_exchange_n(&q->n_awaited, 0, __ATOMIC_ACQ_REL);
+
+    for (unsigned i = 0; i < n; i++) {
+        (void)run_next(q);
+    }
+    return n > 0;
+}
+
+static void *thread_main(void *arg)
+{
+    struct file_queue *q = arg;
+
+    for (;;) {
+        while (sem_wait(&q->work) != 0) {
+            assert(errno == EINTR);
+        }
+        if (!run_next(q)) {
+            return NULL; /* posted by file_queue_free */
+        }
         signal_event(q->event_fd);
     }
 }
@@ -140,6 +169,7 @@ int file_queue_new(struct file_queue **out)
         goto err_free;
     }
     (void)sem_init(&q->work, 0, 0); /* fails only for a count out of range */
+    pthread_mutex_init(&q->turn, NULL);
     errno = start_thread(q);
     if (errno != 0) {
         rv = errno == EAGAIN ? ERR_NOMEM : err_from_errno(errno);
@@ -149,6 +179,7 @@ int file_queue_new(struct file_queue **out)
     return 0;
 
 err_event:
+    pthread_mutex_destroy(&q->turn);
     (void)sem_destroy(&q->work);
     (void)close(q->event_fd);
 err_free:
@@ -161,8 +192,10 @@ void file_queue_free(struct file_queue *q)
     if (q == NULL) {
         return;
     }
+    (void)run_awaited(q);
     (void)sem_post(&q->work);
     (void)pthread_join(q->thread, NULL);
+    pthread_mutex_destroy(&q->turn);
     (void)sem_destroy(&q->work);
     (void)close(q->event_fd);
     free(q);
@@ -178,7 +211,16 @@ static void submit(struct file_queue *q, const struct operation *op)
     assert(q->n_submitted - q->n_reaped < FILE_QUEUE_DEPTH_MAX);
     *slot(q, q->n_submitted) = *op;
     __atomic_store_n(&q->n_submitted, q->n_submitted + 1, __ATOMIC_RELEASE);
-    (void)sem_post(&q->work);
+    if (q->is_awaited) {
+        __atomic_add_fetch(&q->n_awaited, 1, __ATOMIC_RELEASE);
+    } else {
+        (void)sem_post(&q->work);
+    }
+}
+
+void file_queue_set_awaited(struct file_queue *q, bool is_awaited)
+{
+    q->is_awaited = is_awaited;
 }
 
 void file_queue_write(struct file_queue *q, struct file *f, const void *buf,
@@ -219,12 +261,15 @@ bool file_queue_reap(struct file_queue *q, struct file_completion *out)
     return take_done(q, out);
 }
 
-int file_queue_wait(const struct file_queue *q, int timeout_ms)
+int file_queue_wait(struct file_queue *q, int timeout_ms)
 {
     struct pollfd p = {q->event_fd, POLLIN, 0};
     struct timespec timeout = {timeout_ms / 1000, timeout_ms % 1000 * 1000000L};
     sigset_t all;
 
+    if (run_awaited(q)) {
+        return 0;
+    }
     sigfillset(&all); /* a signal must not end the wait */
     return ppoll(&p, 1, &timeout, &all) > 0 ? 0 : ERR_AGAIN;
 }

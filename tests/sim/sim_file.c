@@ -673,7 +673,14 @@ bool file_queue_reap(struct file_queue *q, struct file_completion *out)
     return true;
 }
 
-int file_queue_wait(const struct file_queue *q, int timeout_ms)
+/* A simulated disk has no thread to wake. */
+void file_queue_set_awaited(struct file_queue *q, bool is_awaited)
+{
+    (void)q;
+    (void)is_awaited;
+}
+
+int file_queue_wait(struct file_queue *q, int timeout_ms)
 {
     struct sim_disk_transfer *t = transfer_of(q);
 

@@ -137,10 +137,10 @@ static void test_compress_of_more_than_1_mib_is_skipped(void **state)
     fixture_check_range(x, 2, 2, 1, MIB + 1);
 }
 
-/* A reader would refuse the frame. */
+/* An older release would refuse the frame. */
 static void test_compress_of_too_many_empty_entries_is_skipped(void **state)
 {
-    enum { RECORD = 12, N = FRAME_RAW_BYTES_MAX / RECORD + 1 };
+    enum { RECORD = 12, N = FRAME_RAW_BYTES_PORTABLE / RECORD + 1 };
     struct log_owner *x = *state;
     x->options.segment_bytes = 3 * MIB;
     open_compressing(x);
@@ -299,7 +299,7 @@ static void test_compress_oversized_body_is_refused_without_memory(void **state)
 {
     static uint8_t frame[4 * BLOCK];
     struct frame_header h = {.flags = FRAME_COMPRESSED,
-                             .body_bytes = 3 * BLOCK,
+                             .body_bytes = FRAME_RAW_BYTES_MAX / 2,
                              .raw_bytes = FRAME_RAW_BYTES_MAX + 1};
     struct body_buffer buffer = {0};
     struct body body;

@@ -112,6 +112,41 @@ static void test_file_queue_when_full_completes_in_order(void **state)
     close_fixture(&fx);
 }
 
+static void test_file_queue_awaited_write_keeps_the_order(void **state)
+{
+    struct fixture fx;
+
+    (void)state;
+    open_fixture(&fx);
+    file_queue_set_awaited(fx.queue, true);
+    write_block(&fx, 0, 0, true);
+    file_queue_set_awaited(fx.queue, false);
+    write_block(&fx, 1, 0, true);
+    assert_ptr_equal(reap(fx.queue).tag, fx.buf[0]);
+    assert_ptr_equal(reap(fx.queue).tag, fx.buf[1]);
+    assert_int_equal(byte_of(&fx, 0), 'b');
+    close_fixture(&fx);
+}
+
+static void test_file_queue_awaited_write_needs_no_thread(void **state)
+{
+    struct fixture fx;
+    struct file_completion c;
+
+    (void)state;
+    open_fixture(&fx);
+    file_queue_set_awaited(fx.queue, true);
+    write_block(&fx, 0, 0, true);
+    assert_int_equal(file_queue_wait(fx.queue, 0), 0);
+    assert_true(file_queue_reap(fx.queue, &c));
+    assert_int_equal(c.status, 0);
+    write_block(&fx, 1, 1, true);
+    file_queue_free(fx.queue);
+    fx.queue = NULL;
+    assert_int_equal(byte_of(&fx, 1), 'b');
+    close_fixture(&fx);
+}
+
 static void test_file_queue_wait_while_idle_times_out(void **state)
 {
     struct fixture fx;
@@ -296,6 +331,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_file_queue_when_full_completes_in_order),
+        cmocka_unit_test(test_file_queue_awaited_write_keeps_the_order),
+        cmocka_unit_test(test_file_queue_awaited_write_needs_no_thread),
         cmocka_unit_test(test_file_queue_wait_while_idle_times_out),
         cmocka_unit_test(test_file_queue_fd_after_reap_is_not_readable),
         cmocka_unit_test(test_file_queue_free_completes_operations),
