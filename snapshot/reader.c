@@ -420,6 +420,12 @@ int snapshot_reader_next(struct snapshot_reader *r,
     return read_next(r, record, NULL, info);
 }
 
+void snapshot_reader_skip_block(struct snapshot_reader *r)
+{
+    r->next_block = r->block + 1;
+    r->n_left = 0;
+}
+
 int snapshot_reader_seek(struct snapshot_reader *r, uint64_t number,
                          struct err_info *info)
 {

@@ -125,8 +125,9 @@ int snapshot_writer_add(struct snapshot_writer *w,
 int snapshot_writer_add_suffixed(struct snapshot_writer *w,
                                  const struct snapshot_record *record,
                                  struct bytes suffix);
-/* The size of the records added so far, before compression. */
+/* The size of the records added so far, before compression; of the file. */
 uint64_t snapshot_writer_raw_bytes(const struct snapshot_writer *w);
+uint64_t snapshot_writer_file_bytes(const struct snapshot_writer *w);
 /* Complete the file and describe it in *file. Frees the writer, also on
  * failure.
  */
@@ -166,6 +167,8 @@ int snapshot_reader_complete(struct snapshot_reader *r,
  * Reads at most one block. Errors: as snapshot_reader_next. */
 int snapshot_reader_seek(struct snapshot_reader *r, uint64_t number,
                          struct err_info *info);
+/* After snapshot_reader_next has failed, continue with the next block. */
+void snapshot_reader_skip_block(struct snapshot_reader *r);
 void snapshot_reader_close(struct snapshot_reader *r); /* NULL is allowed */
 
 /* Read a complete file and compare it with `expected`: content id, size, range,

@@ -392,6 +392,11 @@ uint64_t snapshot_writer_raw_bytes(const struct snapshot_writer *w)
     return w->footer.raw_bytes + w->raw.size;
 }
 
+uint64_t snapshot_writer_file_bytes(const struct snapshot_writer *w)
+{
+    return w->offset;
+}
+
 int snapshot_writer_finish(struct snapshot_writer *w,
                            struct snapshot_file *file, struct err_info *info)
 {

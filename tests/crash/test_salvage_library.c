@@ -196,6 +196,96 @@ static void test_salvage_of_only_base_and_deltas_succeeds(void **state)
     assert_int_equal(start(*state), DELTA);
 }
 
+/* ---- --partial ---- */
+
+/* The base has four keys in each block. The delta sets the even keys again in
+ * two blocks, and deletes DELETED. The log sets IN_LOG. */
+enum { LARGE = 40000, LARGE_KEYS = 16, DELETED = 9, IN_LOG = 11 };
+
+static void set_large(wal_t *wal, int key, char round)
+{
+    static char value[LARGE + 1];
+    char name[] = {(char)('a' + key), '\0'};
+    unsigned random = (unsigned)key * 256 + (unsigned)round;
+    for (size_t i = 0; i < LARGE; i++) {
+        random = random * 1103515245 + 12345;
+        value[i] = (char)('!' + (random >> 16) % 90);
+    }
+    value[0] = round;
+    assert_int_equal(wal_append(wal, WAL_OP_SET, name, value), 0);
+}
+
+static void create_with_blocks(struct fixture *x)
+{
+    struct err_info info;
+    temp_dir_remove_path(x->path);
+    fixture_open(x, 1);
+    struct wal_private *w = x->wal.wal_private;
+    for (int key = 0; key < LARGE_KEYS; key++) {
+        set_large(&x->wal, key, '1');
+    }
+    assert_int_equal(compact_now(w, false, &info), 0);
+    assert_int_equal(
+        wal_append(&x->wal, WAL_OP_DEL, (char[]){'a' + DELETED, 0}, NULL), 0);
+    for (int key = 0; key < LARGE_KEYS; key += 2) {
+        set_large(&x->wal, key, '2');
+    }
+    assert_int_equal(compact_now(w, false, &info), 0);
+    assert_int_equal(w->compaction.chain.n_files, 2);
+    compact_enter(w);
+    compact_shrink(w, UINT64_MAX); /* the log must not replace a file */
+    compact_leave(w);
+    set_large(&x->wal, IN_LOG, '3');
+    wal_destroy(&x->wal);
+}
+
+static int note_round(void *rounds, uint8_t op, const char *key,
+                      const char *value)
+{
+    ((char *)rounds)[key[0] - 'a'] = (char)(op == WAL_OP_DEL ? '.' : value[0]);
+    return 0;
+}
+
+static void test_salvage_partial_costs_only_the_damaged_keys(void **state)
+{
+    static const struct {
+        const char *pattern, *text;
+        enum damage damage;
+        const char *rounds, *doubtful;
+    } cases[] = {
+        {"snapshots/base-*", "\ne\n1", CHANGE, "21212.2.2.232121", ""},
+        {"snapshots/base-*", "CKVsnapH", CHANGE, "212121212.232121", ""},
+        {"snapshots/base-*", "\ne\n1", CUT, "21212.2.2.232.2.", ""},
+        {"snapshots/base-*", NULL, DELETE, "2.2.2.2.2.232.2.", ""},
+        {"snapshots/delta-*", "\na\n2", CHANGE, "111111112.232121",
+         "a\nb\nc\nd\ne\nf\ng\nh\n"},
+        {"snapshots/delta-*", "\ni\n2", CHANGE, "2121212111131111",
+         "h\ni\nj\nk\nm\nn\no\np\n"},
+        {"snapshots/delta-*", NULL, DELETE, "1111111111131111",
+         "a\nb\nc\nd\ne\nf\ng\nh\ni\nj\nk\nm\nn\no\np\n"},
+    };
+    struct fixture *x = *state;
+    char *args[] = {x->path};
+    struct invocation in = {.args = args, .n_args = 1, .options.partial = true};
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        char rounds[] = "................", path[FILE_PATH_MAX];
+        void *doubtful = NULL;
+        size_t size;
+        create_with_blocks(x);
+        spoil(x, cases[i].pattern, cases[i].text, cases[i].damage);
+        assert_int_equal(verb_salvage(&in), 0);
+        fixture_open(x, 1);
+        assert_int_equal(wal_recover(&x->wal, rounds, note_round), 0);
+        wal_destroy(&x->wal);
+        assert_string_equal(rounds, cases[i].rounds);
+        (void)file_path(path, x->path, "damaged-1/" SALVAGE_LOSS_FILE);
+        (void)file_read_all(path, LARGE, &doubtful, &size);
+        assert_string_equal(doubtful != NULL ? doubtful : "",
+                            cases[i].doubtful);
+        free(doubtful);
+    }
+}
+
 static void test_salvage_interrupted_continues(void **state)
 {
     unsigned long n = 0;
@@ -244,6 +334,7 @@ int main(void)
         fixture_test(test_salvage_damaged_file_keeps_what_precedes_it),
         fixture_test(test_salvage_intact_open_or_hopeless_changes_nothing),
         fixture_test(test_salvage_of_only_base_and_deltas_succeeds),
+        fixture_test(test_salvage_partial_costs_only_the_damaged_keys),
         fixture_test(test_salvage_interrupted_continues),
         fixture_test(test_salvage_value_above_a_nodes_limit_is_kept),
     };

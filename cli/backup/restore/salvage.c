@@ -357,6 +357,13 @@ static int load_state(struct sources *s, struct salvage *out,
                        "--majority-lost, and leave out the outdated ones",
                        line->conflict);
     }
+    out->has_more = s->parts.has_more;
+    if (out->state.index == 0 && out->has_more) {
+        return err_set(info, ERR_CORRUPT,
+                       "no state in %s precedes the damage; restore a backup, "
+                       "or add --partial to keep the keys that are intact",
+                       s->all[0].dir);
+    }
     if (out->state.index == 0) {
         return err_set(info, ERR_CORRUPT,
                        "no state in %s%s precedes the damage; restore a "
@@ -384,6 +391,7 @@ int salvage_load(const struct salvage_request *request, struct salvage *out,
     }
     s->parts.cluster_id = s->all[0].id.cluster_id;
     s->parts.info = info;
+    s->parts.loss = request->is_partial ? &out->loss : NULL;
     progress_init(&s->parts.progress, stderr, "reading", "frames",
                   clock_now_ms());
     s->parts.progress.quiet = request->is_quiet;
@@ -399,6 +407,11 @@ int salvage_load(const struct salvage_request *request, struct salvage *out,
         }
     }
     rv = rv == 0 ? find_library(s, out, info) : rv;
+    if (rv == 0 && request->is_partial && !out->is_library) {
+        rv =
+            err_set(info, ERR_INVALID,
+                    "--partial is only for the embedded library; leave it out");
+    }
     rv = rv == 0 && !out->is_library ? find_members(s, out, info) : rv;
     if (rv == 0 && !out->is_alone) {
         rv = check_marks(s, info);

@@ -2,12 +2,13 @@
  * have, and decides whether a new cluster may begin from it. Nothing is changed
  * there. All functions block.
  *
- * The result is always the state after a prefix of one leader's log. Neither a
- * manifest nor a hard state is needed. */
+ * Unless the request is partial, the result is the state after a prefix of one
+ * leader's log. Neither a manifest nor a hard state is needed. */
 #ifndef CLI_BACKUP_RESTORE_SALVAGE_H
 #define CLI_BACKUP_RESTORE_SALVAGE_H
 
 #include "cli/backup/restore/new_node.h"
+#include "cli/backup/restore/salvage_loss.h"
 
 enum { SALVAGE_DIRS_MAX = 2 * CLUSTER_MEMBERS_MAX };
 
@@ -17,6 +18,7 @@ struct salvage_request {
     unsigned n_dirs;
     bool is_confirmed; /* the old cluster has stopped permanently */
     bool is_quiet;     /* show no progress */
+    bool is_partial;   /* see salvage_loss.h */
 };
 
 struct salvage {
@@ -34,6 +36,8 @@ struct salvage {
     bool is_library;     /* of persist/: it is alone, and has no members */
     bool may_be_partial; /* it lacks its identity, as after a failed wal_backup
                           */
+    bool has_more;       /* a partial salvage would get further */
+    struct salvage_loss loss; /* of a partial one */
     /* The new node; its id is the plain node number. */
     struct cluster_member member;
     uint64_t name_hash; /* of the cluster's name; 0: unknown */

@@ -3,7 +3,7 @@
  * Each step takes the snapshot that fits the state and reaches farthest, or
  * else entries of the line. A delta fits any state in its range, so a step
  * never prevents a later one, and the result is the newest state that can be
- * built. */
+ * built. Only then does a partial salvage pass a gap. */
 #include "cli/backup/restore/salvage_parts.h"
 
 #include <stdlib.h>
@@ -38,6 +38,9 @@ static int restart(struct join *j)
     memcpy(s->cluster_id, j->parts->cluster_id, sizeof s->cluster_id);
     j->n_applied = j->n_compared = 0;
     j->is_stuck = false;
+    if (j->parts->loss != NULL) {
+        j->parts->loss->n_gaps = 0;
+    }
     if (store_new(&s->store) != 0) {
         return err_set(j->parts->info, ERR_NOMEM, "no memory for a store");
     }
@@ -75,6 +78,7 @@ static int apply_snapshot(struct join *j, struct salvage_file *f)
                                  NULL, j->parts->info);
     if (rv != 0) {
         f->is_usable = false;
+        f->is_damaged = true;
         return salvage_is_damage(rv) ? restart(j) : rv;
     }
     (void)store_reclaim(s->store, SIZE_MAX);
@@ -172,6 +176,47 @@ static int apply_entries(struct join *j)
     return 0;
 }
 
+/* ---- gaps, in a directory of the library ---- */
+
+/* Return the index after the next gap, or the state's if nothing follows.
+ * *damaged is the file of the gap; NULL: it is missing. */
+static uint64_t find_gap(const struct join *j,
+                         const struct salvage_file **damaged)
+{
+    const struct salvage_parts *p = j->parts;
+    uint64_t index = j->state->index;
+    uint64_t next = p->chain_to > index ? p->chain_to : UINT64_MAX;
+    *damaged = NULL;
+    for (size_t i = 0; i < p->n_files; i++) {
+        const struct salvage_file *f = &p->files[i];
+        if (f->file.from > index) {
+            next = f->file.from < next ? f->file.from : next;
+        } else if (f->is_damaged &&
+                   f->file.to > (*damaged ? (*damaged)->file.to : index)) {
+            *damaged = f;
+        }
+    }
+    return *damaged != NULL     ? (*damaged)->file.to
+           : next != UINT64_MAX ? next
+                                : index;
+}
+
+/* A base has no tombstones, so it needs the empty state. */
+static int pass_gap(struct join *j, const struct salvage_file *f, uint64_t to)
+{
+    struct salvage_parts *p = j->parts;
+    int rv = f != NULL && f->file.from == 0 ? restart(j) : 0;
+    if (rv == 0) {
+        rv = f == NULL
+                 ? salvage_loss_skip(p->loss, j->state, to, p->info)
+                 : salvage_loss_apply_file(p->loss, j->state->store, f->folder,
+                                           f->file.name, p->info);
+    }
+    j->state->index = to;
+    j->state->term = 1; /* the library has no other */
+    return rv;
+}
+
 int salvage_parts_join(struct salvage_parts *p, struct state *out)
 {
     struct join j = {.parts = p, .state = out};
@@ -184,9 +229,16 @@ int salvage_parts_join(struct salvage_parts *p, struct state *out)
     while (rv == 0) {
         struct salvage_file *f = next_snapshot(&j);
         rv = f != NULL ? apply_snapshot(&j, f) : apply_entries(&j);
-        if (f == NULL && next_snapshot(&j) == NULL) {
+        if (rv != 0 || f != NULL || next_snapshot(&j) != NULL) {
+            continue;
+        }
+        const struct salvage_file *damaged;
+        uint64_t to = find_gap(&j, &damaged);
+        p->has_more = p->is_library && to > out->index;
+        if (!p->has_more || p->loss == NULL) {
             break;
         }
+        rv = pass_gap(&j, damaged, to);
     }
     buffer_close(&j.reply);
     return rv;

@@ -8,7 +8,6 @@
 #include "persist/stream_manifest.h"
 #include "raftlog/recover.h"
 
-enum { HEADS, TAILS }; /* databases */
 enum { NODE_ID = 1 };
 
 bool salvage_library_owns(const struct identity *id)
@@ -95,21 +94,30 @@ int salvage_library_check(const char *dir, const struct identity *id,
 static int change(struct store *store, struct bytes key,
                   const struct bytes *value, struct err_info *info)
 {
-    (void)store_delete(store, TAILS, key);
+    (void)store_delete(store, SALVAGE_TAILS, key);
+    (void)store_delete(store, SALVAGE_DOUBTFUL, key);
     if (value == NULL) {
-        (void)store_delete(store, HEADS, key);
+        (void)store_delete(store, SALVAGE_HEADS, key);
         return 0;
     }
     size_t n = value->size < STORE_VALUE_MAX ? value->size : STORE_VALUE_MAX;
-    int rv = store_set(store, HEADS, key, (struct bytes){value->data, n},
-                       STORE_STRING, 0);
+    int rv = store_set(store, SALVAGE_HEADS, key,
+                       (struct bytes){value->data, n}, STORE_STRING, 0);
     if (rv == 0 && n < value->size) {
-        rv = store_set(store, TAILS, key,
+        rv = store_set(store, SALVAGE_TAILS, key,
                        (struct bytes){value->data + n, value->size - n},
                        STORE_STRING, 0);
     }
     return rv == 0 ? 0
                    : err_set(info, rv, "cannot load a key: %s", err_text(rv));
+}
+
+int salvage_library_apply_record(struct store *store,
+                                 const struct snapshot_record *r,
+                                 struct err_info *info)
+{
+    return change(store, r->key, r->kind == SNAPSHOT_KEY ? &r->value : NULL,
+                  info);
 }
 
 int salvage_library_apply_file(struct store *store, const char *folder,
@@ -121,10 +129,7 @@ int salvage_library_apply_file(struct store *store, const char *folder,
     (void)file_path(path, folder, name);
     int rv = snapshot_reader_open(path, &reader, info);
     while (rv == 0 && (rv = snapshot_reader_next(reader, &r, info)) == 1) {
-        rv = store == NULL
-                 ? 0
-                 : change(store, r.key,
-                          r.kind == SNAPSHOT_KEY ? &r.value : NULL, info);
+        rv = store == NULL ? 0 : salvage_library_apply_record(store, &r, info);
     }
     snapshot_reader_close(reader);
     return rv;
@@ -152,7 +157,7 @@ int salvage_library_apply_entry(struct state *s, const struct raftlog_entry *e,
 uint64_t salvage_library_count(const struct state *s)
 {
     struct store_keyspace heads;
-    store_get_keyspace(s->store, HEADS, 0, &heads);
+    store_get_keyspace(s->store, SALVAGE_HEADS, 0, &heads);
     return heads.n_keys;
 }
 
@@ -164,10 +169,10 @@ static int write_item(struct snapshot_writer *writer, struct store *store,
     struct snapshot_record record = {.kind = SNAPSHOT_KEY,
                                      .key = store_item_key(item),
                                      .value = store_item_value(item)};
-    if (db != HEADS) {
+    if (db != SALVAGE_HEADS) {
         return 0;
     }
-    const struct store_item *tail = store_get(store, TAILS, record.key);
+    const struct store_item *tail = store_get(store, SALVAGE_TAILS, record.key);
     return tail == NULL ? snapshot_writer_add(writer, &record)
                         : snapshot_writer_add_suffixed(writer, &record,
                                                        store_item_value(tail));

@@ -1,13 +1,17 @@
 /* The steps of a salvage that differ for a directory of the embedded library
- * (persist/). All functions block.
- *
- * The keys are in database 0 of the state. A value of the library can exceed
- * the limit of the store; it then continues under its key in database 1. */
+ * (persist/). All functions block. */
 #ifndef CLI_BACKUP_RESTORE_SALVAGE_LIBRARY_H
 #define CLI_BACKUP_RESTORE_SALVAGE_LIBRARY_H
 
 #include "cli/backup/restore/new_node.h"
 #include "raftlog/identity.h"
+
+/* The databases of the state. */
+enum {
+    SALVAGE_HEADS,   /* the keys and their values */
+    SALVAGE_TAILS,   /* the rest of a value that exceeds the store's limit */
+    SALVAGE_DOUBTFUL /* see salvage_loss.h */
+};
 
 bool salvage_library_owns(const struct identity *id);
 /* Return 0 if the library would open and read all of the directory, and would
@@ -19,6 +23,10 @@ int salvage_library_check(const char *dir, const struct identity *id,
  * snapshot_reader_open; ERR_NOMEM. */
 int salvage_library_apply_file(struct store *store, const char *folder,
                                const char *name, struct err_info *info);
+/* Apply one of its records. Errors: ERR_NOMEM. */
+int salvage_library_apply_record(struct store *store,
+                                 const struct snapshot_record *r,
+                                 struct err_info *info);
 /* Apply the entry after s->index. Errors: ERR_CORRUPT, ERR_NOMEM. */
 int salvage_library_apply_entry(struct state *s, const struct raftlog_entry *e,
                                 struct err_info *info);

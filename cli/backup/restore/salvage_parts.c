@@ -15,6 +15,7 @@
 #include "persist/entry.h"
 #include "raftlog/segment.h"
 #include "util/array.h"
+#include "util/number.h"
 
 /* The search of one folder. */
 struct search {
@@ -96,11 +97,23 @@ static int read_manifest(struct salvage_parts *p, const char *folder)
     (void)snapshot_manifest_read(folder, p->cluster_id, &m, NULL);
     for (unsigned i = 0; rv == 0 && i < m.n_files; i++) {
         rv = add_position(p, m.files[i].to, m.files[i].to_term, true);
+        p->chain_to = number_max(p->chain_to, m.files[i].to);
     }
     add_members(p, m.configuration_index, m.configuration,
                 m.configuration_size);
     snapshot_manifest_clear(&m);
     return rv;
+}
+
+/* The name has the range too. */
+static void read_name(struct salvage_file *f)
+{
+    char *end = strchr(f->file.name, '-');
+    if (snapshot_name_is_valid(f->file.name)) {
+        f->is_damaged = true;
+        f->file.from = f->file.name[0] == 'd' ? strtoull(end + 1, &end, 10) : 0;
+        f->file.to = strtoull(end + 1, NULL, 10);
+    }
 }
 
 /* Read the header. The records are checked when they are needed. */
@@ -115,6 +128,7 @@ static int read_snapshot(struct salvage_parts *p, struct salvage_file *f)
     file_close(file);
     rv = rv == 0 ? snapshot_reader_open(path, &reader, p->info) : rv;
     if (rv != 0) {
+        read_name(f);
         return rv;
     }
     const struct snapshot_meta *m = snapshot_reader_meta(reader);

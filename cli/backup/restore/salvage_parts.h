@@ -2,7 +2,7 @@
  * part is a snapshot file, or the entries of one term in one frame of a log.
  * Files are only read. All functions block.
  *
- * Calling sequence: begin with zeroes, and set the first three fields;
+ * Calling sequence: begin with zeroes, and set the first four fields;
  * salvage_parts_find for each directory; salvage_parts_join;
  * salvage_parts_close. Memory: about 60 bytes for each frame.
  *
@@ -12,6 +12,7 @@
 
 #include "cli/backup/load/state.h"
 #include "cli/backup/restore/salvage_line.h"
+#include "cli/backup/restore/salvage_loss.h"
 #include "cli/output/progress.h"
 #include "node/wire/cluster.h"
 #include "raftlog/hardstate.h"
@@ -23,6 +24,7 @@ struct salvage_file {
     uint64_t segment_id;       /* 0: it is a snapshot */
     uint64_t clock_ms;         /* of a snapshot */
     bool is_usable;            /* a snapshot without known damage */
+    bool is_damaged; /* a snapshot whose range is known all the same */
 };
 
 struct salvage_piece {
@@ -36,6 +38,7 @@ struct salvage_parts {
     const uint8_t *cluster_id; /* retained; other files are ignored */
     struct err_info *info;     /* retained */
     struct progress progress;
+    struct salvage_loss *loss; /* retained; NULL: stop at the first gap */
 
     struct salvage_line line;
     uint64_t clock_ms; /* of the last write that any part shows */
@@ -44,6 +47,7 @@ struct salvage_parts {
     unsigned n_members;
     uint64_t members_index;
     bool is_library; /* the parts were written by persist/, not by a node */
+    bool has_more;   /* then: a join with `loss` would get further */
 
     /* Private to salvage_parts.c and salvage_join.c. */
     struct salvage_file *files;
@@ -51,7 +55,8 @@ struct salvage_parts {
     struct salvage_piece *pieces;
     size_t n_pieces, pieces_capacity;
     struct replay reader;
-    size_t open_file; /* of the reader */
+    size_t open_file;  /* of the reader */
+    uint64_t chain_to; /* the last entry that a manifest covers */
 };
 
 /* Other errors say nothing about the file, so they must not cost any data. */

@@ -172,6 +172,9 @@ static int replace_node(struct job *j, struct err_info *info)
     rv = rv == 0 && !salvage_has(j->folder, "MOVED") ? move_old_files(j, info)
                                                      : rv;
     rv = rv == 0 ? write_node(j, info) : rv;
+    if (rv == 0 && j->salvage.is_library) {
+        rv = failed(j, salvage_loss_write(&j->salvage.state, j->folder), info);
+    }
     return rv == 0 ? rename_folder(j, info) : rv;
 }
 
@@ -295,6 +298,10 @@ static void print_json(const struct job *j)
         json_bool(&w, "lost_end", v->lacks_end || v->may_be_partial);
         json_bool(&w, "majority_missing", v->lacks_majority);
         json_bool(&w, "unproven", v->is_unproven);
+        if (j->request.is_partial) {
+            json_uint(&w, "lost_ranges", v->loss.n_gaps);
+            json_uint(&w, "doubtful_keys", salvage_loss_count_doubtful(s));
+        }
         if (!j->options->dry_run) {
             json_text(&w, "folder", j->folder);
         }
@@ -326,9 +333,16 @@ static void print_state(const struct job *j)
     } else if (v->lacks_majority) {
         printf("lost: any later writes, because most voters have no directory "
                "or have lost the end of their log\n");
-    } else {
+    } else if (v->loss.n_gaps == 0) {
         printf("lost: nothing, unless the end of the log was damaged; no file "
                "shows a later write\n");
+    }
+    if (j->request.is_partial) {
+        salvage_loss_print(&v->loss, s, j->options->dry_run ? NULL : j->folder);
+    } else if (v->has_more) {
+        printf("to keep the intact keys after the damage too, salvage %s with "
+               "--partial\n",
+               j->options->dry_run ? "it" : "a copy of the old files");
     }
     if (v->is_unproven) {
         printf("the damage hides a change of the leader, so the last kept "
@@ -473,7 +487,8 @@ int verb_salvage(const struct invocation *in)
                     .dir = in->args[0],
                     .wants_rescue = in->n_args > 1 || in->options.majority_lost,
                     .request = {.is_confirmed = in->options.majority_lost,
-                                .is_quiet = in->options.quiet}};
+                                .is_quiet = in->options.quiet,
+                                .is_partial = in->options.partial}};
     struct err_info info = {0, ""};
     int code = take_dirs(&j, in);
     if (code != EXIT_CODE_OK) {
