@@ -142,19 +142,29 @@ static int allow_batches(struct wal_private *w, struct err_info *info)
     return rv;
 }
 
+static int refuse(struct wal_private *w, struct err_info *info)
+{
+    return commit_failure(w, NULL) != 0
+               ? commit_failure(w, info)
+               : err_set(info, ERR_NOSPACE,
+                         "cannot append to the log in %s: no space left on the "
+                         "device, except for a compaction; free some, or "
+                         "delete keys and compact",
+                         w->dir);
+}
+
 static int append(struct wal_private *w, const struct entry *e,
                   struct err_info *info)
 {
-    struct space_wait wait = {0, 0, 0};
+    struct space_wait wait = {0};
     int rv;
 
-    if (!__atomic_load_n(&w->compact_running, __ATOMIC_RELAXED)) {
-        compact_space_give_up(w);
-    }
     do {
-        rv = e->kind == ENTRY_BATCH ? allow_batches(w, info) : 0;
+        wait.is_refused = !compact_space_admits(w, e);
+        rv = wait.is_refused ? refuse(w, info) : 0;
+        rv = rv == 0 && e->kind == ENTRY_BATCH ? allow_batches(w, info) : rv;
         rv = rv == 0 ? commit_append(w, e, info) : rv;
-    } while (rv == ERR_NOSPACE && compact_await_space(w, &wait));
+    } while (rv == ERR_NOSPACE && compact_await_space(w, e, &wait));
     return rv;
 }
 

@@ -207,7 +207,8 @@ int wal_backup(wal_t *wal, const char *dir)
     }
     b->w = w;
     b->info = &info;
-    rv = directory_make(dir, b->dir, &info);
+    rv = commit_failure(w, &info);
+    rv = rv == 0 ? directory_make(dir, b->dir, &info) : rv;
     if (rv == 0) {
         visit_enter(w);
         rv = copy_all(b);

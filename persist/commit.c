@@ -12,7 +12,8 @@
  * takes. After a wait in vain, some writes start without a group.
  *
  * Writes complete asynchronously. One thread at a time polls for completion: a
- * thread that waits for its entry, else the service thread (service.c).
+ * thread that waits for its entry, else the service thread (service.c). An
+ * append that waits alone executes its write itself, which saves two wake-ups.
  *
  * Back-pressure: an append waits while WAL_PENDING_BYTES_MAX are not written,
  * or until a segment file has been prepared.
@@ -73,8 +74,9 @@ void commit_fail(struct wal_private *w, const struct err_info *info)
 {
     if (w->commit.failed == 0) {
         w->commit.failure = *info;
-        __atomic_store_n(&w->commit.failed,
-                         info->code != 0 ? info->code : ERR_IO,
+        w->commit.failure.code =
+            info->code == ERR_CORRUPT ? ERR_CORRUPT : ERR_IO;
+        __atomic_store_n(&w->commit.failed, w->commit.failure.code,
                          __ATOMIC_RELEASE);
     }
 }
@@ -202,6 +204,7 @@ static bool request_file(struct wal_private *w, size_t size, unsigned n_before)
 {
     uint64_t free_bytes = 0;
 
+    compact_space_plan(w);
     if (raftlog_fits_segment(w->log, size)) {
         if (n_before == 0 && file_free_bytes(w->dir, &free_bytes) == 0 &&
             free_bytes >= raftlog_usage(w->log).segment_bytes) {
@@ -213,7 +216,7 @@ static bool request_file(struct wal_private *w, size_t size, unsigned n_before)
         w->commit.refused_bytes = size;
         return false;
     }
-    if (!compact_space_admits(w, size)) {
+    if (!compact_space_admits_file(w, size)) {
         return false;
     }
     raftlog_request_file(w->log, size);
@@ -328,7 +331,8 @@ static int encode(struct commit *c, const struct entry *e,
 }
 
 /* Append an entry; *seq is its sequence. The caller holds `lock`. */
-static int append(struct wal_private *w, const struct entry *e, uint64_t *seq)
+static int append(struct wal_private *w, const struct entry *e, bool waits,
+                  uint64_t *seq)
 {
     struct raftlog_entry entry;
     int rv = commit_failure(w, NULL);
@@ -342,7 +346,10 @@ static int append(struct wal_private *w, const struct entry *e, uint64_t *seq)
         return rv;
     }
     *seq = raftlog_last_index(w->log) + 1;
+    raftlog_set_awaited(w->log, waits && w->commit.n_appending == 1 &&
+                                    !w->commit.polling);
     rv = raftlog_append(w->log, *seq, &entry, 1);
+    raftlog_set_awaited(w->log, false);
     block_unref(entry.block);
     if (rv == 0) {
         estimate_append(&w->estimate, e);
@@ -438,13 +445,13 @@ static uint64_t append_in_group(struct wal_private *w, const struct entry *e)
 
 static int report(struct wal_private *w, int code, struct err_info *info)
 {
-    if (code == 0 || commit_failure(w, info) == code) {
-        return code;
+    if (code == 0 || commit_failure(w, NULL) != 0) {
+        return code == 0 ? 0 : commit_failure(w, info);
     }
     return code == ERR_NOSPACE
                ? err_set(info, code,
                          "cannot append to the log in %s: no space left on the "
-                         "device; free some, then append again",
+                         "device; free some or compact, then append again",
                          w->dir)
                : err_set(info, code, "cannot append to the log in %s: %s",
                          w->dir, err_text(code));
@@ -473,7 +480,7 @@ int commit_append(struct wal_private *w, const struct entry *e,
         end_group(w);
         pthread_cond_broadcast(&c->progress);
     }
-    rv = seq > 0 ? 0 : append(w, e, &seq);
+    rv = seq > 0 ? 0 : append(w, e, waits, &seq);
     if (rv == 0 && waits) {
         rv = make_durable(w, seq);
     } else {

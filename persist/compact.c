@@ -27,8 +27,9 @@ enum {
     /* A run reads at most this multiple of its memory, so that even a short
      * process releases a part of a long log. */
     RUN_READ_FACTOR = 3,
-    UNMERGED_FILES_MAX = 32,    /* a merge needs buffers for each */
-    REPORT_BYTES = 1024 * 1024, /* of a new base, see compact_space_merged */
+    UNMERGED_FILES_MAX = 32, /* a merge needs buffers for each */
+    CROWDED_PART = 64,       /* of the base; smaller deltas can wait */
+    RETRY_FACTOR = 8, /* the pause after a base did not fit, by its duration */
     /* At rest, this part of the base or the log is worth a compaction. */
     REST_PART = 8,
     REST_BYTES_MIN = 1024 * 1024,
@@ -95,9 +96,14 @@ int compact_begin(struct wal_private *w, uint64_t from, uint64_t to,
 struct target {
     struct snapshot_writer *writer;
     struct throttle *throttle;
-    unsigned n_passes;                   /* 2 if each record is read too */
-    uint64_t live_bytes, reported_bytes; /* if a merge writes the base */
+    unsigned n_passes; /* 2 if each record is read too */
 };
+
+static void set_written(struct wal_private *w, uint64_t bytes)
+{
+    __atomic_store_n(&w->compaction.plan.written_bytes, bytes,
+                     __ATOMIC_RELAXED);
+}
 
 static int on_record(void *ctx, const struct snapshot_record *record)
 {
@@ -105,24 +111,19 @@ static int on_record(void *ctx, const struct snapshot_record *record)
     uint64_t bytes = record->key.size + record->value.size;
     int rv = snapshot_writer_add(t->writer, record);
 
-    if (t->live_bytes > 0 && snapshot_writer_raw_bytes(t->writer) >=
-                                 t->reported_bytes + REPORT_BYTES) {
-        t->reported_bytes = snapshot_writer_raw_bytes(t->writer);
-        compact_space_merged(t->throttle->w,
-                             (double)t->reported_bytes / (double)t->live_bytes);
-    }
+    set_written(t->throttle->w, snapshot_writer_file_bytes(t->writer));
     live_update(&t->throttle->w->compaction.next_live,
                 checksum(record->key.data, record->key.size, 0),
                 record->kind == SNAPSHOT_KEY, bytes);
     return rv == 0 ? throttle_spend(t->throttle, t->n_passes * bytes) : rv;
 }
 
-static int verify(struct wal_private *w, const struct snapshot_file *file,
-                  struct err_info *info)
+static int verify(struct wal_private *w, const char *folder,
+                  const struct snapshot_file *file, struct err_info *info)
 {
     char path[WAL_PATH_MAX + 256];
 
-    (void)snprintf(path, sizeof path, "%s/incoming/%s", w->snapshot_dir,
+    (void)snprintf(path, sizeof path, "%s/%s%s", w->snapshot_dir, folder,
                    file->name);
     return snapshot_file_verify(path, file, w->cluster_id, info);
 }
@@ -158,6 +159,7 @@ static int adopt(struct wal_private *w, const struct snapshot_file *file,
         w->compaction.live = w->compaction.next_live;
         pthread_mutex_lock(&w->lock);
         estimate_follow_chain(w);
+        compact_space_plan(w);
         pthread_mutex_unlock(&w->lock);
     } else {
         free(sample);
@@ -185,7 +187,8 @@ int compact_finish(struct wal_private *w, struct snapshot_writer *writer,
     struct snapshot_file file;
     int rv = snapshot_writer_finish(writer, &file, info);
 
-    rv = rv == 0 ? verify(w, &file, info) : rv;
+    rv = rv == 0 ? verify(w, "incoming/", &file, info) : rv;
+    set_written(w, 0);
     rv = rv == 0 ? adopt(w, &file, info) : rv;
     if (rv != 0) {
         return rv;
@@ -198,6 +201,20 @@ int compact_finish(struct wal_private *w, struct snapshot_writer *writer,
         (void)file_list(w->snapshot_dir, delete_key_list, w->snapshot_dir);
     }
     return throttle_spend(throttle, 2 * file.size);
+}
+
+/* Return the free space. If that is less than wanted, the log first returns the
+ * files that it does not need. */
+static uint64_t find_space(struct wal_private *w, uint64_t wanted_bytes)
+{
+    uint64_t bytes = compact_space_free(w);
+
+    if (bytes >= wanted_bytes) {
+        return bytes;
+    }
+    compact_release(w);
+    compact_shrink(w, UINT64_MAX);
+    return compact_space_free(w);
 }
 
 /* ---- runs -----------------------------------------------------------------*/
@@ -258,9 +275,10 @@ static int write_run(struct wal_private *w, struct run *run, uint64_t to,
         return rv;
     }
     rv = run_write(run, from == 0, on_record,
-                   &(struct target){writer, throttle, 1, 0, 0});
+                   &(struct target){writer, throttle, 1});
     if (rv != 0) {
         snapshot_writer_abort(writer);
+        set_written(w, 0);
         return error_about(info, rv, "write a base or delta in",
                            w->snapshot_dir);
     }
@@ -273,7 +291,7 @@ static int step(struct wal_private *w, uint64_t to, struct throttle *throttle,
 {
     struct collect c = {.throttle = throttle,
                         .bytes_max = w->compaction.limits.memory_bytes,
-                        .space = compact_space_free(w)};
+                        .space = find_space(w, SCARCE_BYTES)};
     struct log_reader reader = {on_entry, &c, .announce = on_announced};
     int rv;
 
@@ -295,80 +313,135 @@ static int step(struct wal_private *w, uint64_t to, struct throttle *throttle,
 
 /* ---- merging --------------------------------------------------------------*/
 
-/* Return the disk space for a merge of the files from index `first` on. */
-static uint64_t merge_bytes(const struct compaction *c, unsigned first)
+/* Return the size of a merge of the files from index `first` on, by one of the
+ * two estimates. */
+static uint64_t merge_bytes(const struct compaction *c, unsigned first,
+                            uint64_t (*estimate)(uint64_t, const struct live *))
 {
-    return compact_space_of_merge(snapshot_chain_bytes(&c->chain, first),
-                                  first == 0 ? &c->live : NULL);
+    return estimate(snapshot_chain_bytes(&c->chain, first),
+                    first == 0 ? &c->live : NULL);
+}
+
+/* Only a merge shows how much it drops, so it may still fail. */
+static bool may_fit(struct wal_private *w, unsigned first)
+{
+    const struct compaction *c = &w->compaction;
+
+    return (first > 0 || wal_now_ns(w) >= c->retry_ns) &&
+           merge_bytes(c, first, compact_space_likely) <=
+               find_space(w, merge_bytes(c, first, compact_space_most));
+}
+
+/* Whether the deltas are as large as the space that is left for more, or an
+ * append waits for their space. */
+static bool is_crowded(struct wal_private *w, uint64_t deltas)
+{
+    const struct compaction *c = &w->compaction;
+
+    pthread_mutex_lock(&w->lock);
+    bool is =
+        (c->n_refused > 0 && c->plan.spare_bytes < c->plan.wanted_bytes) ||
+        (deltas >= c->chain.files[0].size / CROWDED_PART &&
+         (int64_t)deltas >= c->plan.spare_bytes);
+    pthread_mutex_unlock(&w->lock);
+    return is;
 }
 
 /* As snapshot_merge_first, which cannot see how much a tombstone frees, that
- * the program is at rest, or that the deltas leave little space to the log. A
- * merge of deltas that are half as large as the base takes the base along, or
- * the next one would write them again. */
-static unsigned merge_first(struct wal_private *w)
+ * the program is at rest, or the disk. A merge of deltas that are half as large
+ * as the base takes the base along, or the next one would write them again. */
+static unsigned merge_first(struct wal_private *w, bool has_more_steps)
 {
     const struct compaction *c = &w->compaction;
     uint64_t deltas = snapshot_chain_bytes(&c->chain, 1);
-    unsigned first = snapshot_merge_first(&c->chain);
-    bool pays, is_crowded;
+    uint64_t base = c->chain.files[0].size;
+    unsigned n = c->chain.n_files;
 
-    if (c->chain.n_files == 0) {
-        return 0;
+    if (n < 2) {
+        return n;
     }
-    pthread_mutex_lock(&w->lock);
-    is_crowded = deltas >= raftlog_usage(w->log).limit_bytes;
-    pthread_mutex_unlock(&w->lock);
-    pays =
-        estimate_is_mostly_dead(&c->live, c->chain.files[0].size + deltas,
+    unsigned first = snapshot_merge_first(&c->chain);
+    bool pays =
+        estimate_is_mostly_dead(&c->live, base + deltas,
                                 c->chain.files[0].n_records,
                                 compact_delta_records(&c->chain)) ||
-        (first < c->chain.n_files && snapshot_chain_bytes(&c->chain, first) >=
-                                         c->chain.files[0].size / 2) ||
-        ((c->is_resting || is_crowded) && deltas >= REST_BYTES_MIN &&
-         deltas >= c->chain.files[0].size / REST_PART);
-    if (pays && merge_bytes(c, 0) <= compact_space_free(w)) {
+        (first < n && snapshot_chain_bytes(&c->chain, first) >= base / 2) ||
+        (c->is_resting && deltas >= REST_BYTES_MIN &&
+         deltas >= base / REST_PART) ||
+        (!has_more_steps && is_crowded(w, deltas));
+
+    if (pays && may_fit(w, 0)) {
         return 0;
     }
-    /* Even small deltas must not use up the last space. */
-    if (deltas >= c->chain.files[0].size &&
-        compact_space_free(w) < SCARCE_BYTES) {
-        return 0;
+    /* A full chain would stop the deletions too, so merge whatever fits. */
+    while (first < n && (first == 0 || !may_fit(w, first))) {
+        first = n >= UNMERGED_FILES_MAX && first + 2 < n ? first + 1 : n;
     }
     return first;
 }
 
 bool compact_merge_is_due(struct wal_private *w)
 {
-    unsigned first = merge_first(w);
+    return merge_first(w, false) < w->compaction.chain.n_files;
+}
 
-    return first < w->compaction.chain.n_files &&
-           merge_bytes(&w->compaction, first) <= compact_space_free(w);
+static bool is_damage(int rv)
+{
+    return rv == ERR_CORRUPT || rv == ERR_NOTFOUND || rv == ERR_IO;
+}
+
+/* The error may be that of the new file, or may not repeat. */
+int compact_check_damage(struct wal_private *w, int rv, struct err_info *info)
+{
+    const struct snapshot_manifest *chain = &w->compaction.chain;
+    struct err_info found;
+
+    for (unsigned i = 0; is_damage(rv) && i < chain->n_files; i++) {
+        int code = verify(w, "", &chain->files[i], &found);
+
+        if (is_damage(code)) {
+            found.code = code == ERR_IO ? ERR_IO : ERR_CORRUPT;
+            wal_add_rescue(w->dir, &found);
+            pthread_mutex_lock(&w->lock);
+            commit_fail(w, &found);
+            pthread_mutex_unlock(&w->lock);
+            return commit_failure(w, info);
+        }
+    }
+    return rv;
 }
 
 int compact_merge(struct wal_private *w, unsigned first,
                   struct throttle *throttle, struct err_info *info)
 {
-    struct target m = {NULL, throttle, 2,
-                       first == 0 ? live_bytes(&w->compaction.live) : 0, 0};
-    uint64_t bytes = merge_bytes(&w->compaction, first);
-    uint64_t from = w->compaction.chain.files[first].from;
-    int rv = compact_space_take_for_merge(w, bytes, info);
+    struct compaction *c = &w->compaction;
+    struct target m = {NULL, throttle, 2};
+    uint64_t most = merge_bytes(c, first, compact_space_most);
+    uint64_t from = c->chain.files[first].from;
+    uint64_t started = wal_now_ns(w);
+    int rv;
 
+    (void)find_space(w, most);
+    (void)compact_space_take(w, most, NULL);
+    rv = compact_space_take(w, merge_bytes(c, first, compact_space_likely),
+                            info);
     rv = rv == 0 ? compact_begin(w, from, compact_chain_to(w), &m.writer, info)
                  : rv;
     if (rv != 0) {
         return rv;
     }
     info->message[0] = '\0';
-    rv = merge_chain(w->snapshot_dir, &w->compaction.chain, first, on_record,
-                     &m, info);
+    rv = merge_chain(w->snapshot_dir, &c->chain, first, on_record, &m, info);
     if (rv == 0) {
         rv = compact_finish(w, m.writer, throttle, info);
     } else {
         snapshot_writer_abort(m.writer);
+        set_written(w, 0);
+        rv = compact_check_damage(w, rv, info);
     }
-    compact_space_merged(w, 0);
+    if (rv == ERR_NOSPACE && first == 0) {
+        c->retry_ns = wal_now_ns(w) + RETRY_FACTOR * (wal_now_ns(w) - started);
+    }
     return info->message[0] != '\0'
                ? rv
                : error_about(info, rv, "merge the files in", w->snapshot_dir);
@@ -383,7 +456,7 @@ static int merge_if_due(struct wal_private *w, uint64_t to,
 {
     const struct compaction *c = &w->compaction;
     uint64_t bytes = snapshot_chain_bytes(&c->chain, 0);
-    unsigned first = merge_first(w);
+    unsigned first = merge_first(w, compact_chain_to(w) < to);
 
     pthread_mutex_lock(&w->lock);
     bool has_more = compact_chain_to(w) < to || pace_is_behind(w);
@@ -395,7 +468,12 @@ static int merge_if_due(struct wal_private *w, uint64_t to,
                  ? compact_merge(w, first, throttle, info)
                  : 0;
 
-    return rv == ERR_NOSPACE && c->chain.n_files < SNAPSHOT_FILES_MAX ? 0 : rv;
+    if (c->chain.n_files < SNAPSHOT_FILES_MAX) {
+        return rv == ERR_NOSPACE ? 0 : rv;
+    }
+    return rv != 0 ? rv
+                   : error_about(info, ERR_NOSPACE, "merge the files in",
+                                 w->snapshot_dir);
 }
 
 int compact_range(struct wal_private *w, uint64_t to, struct throttle *throttle,
@@ -418,13 +496,14 @@ int compact_range(struct wal_private *w, uint64_t to, struct throttle *throttle,
 
 /* Return the last entry that the log may release. A full disk overrides the
  * options: then one segment at a time is released, or as many as a large entry
- * or the compaction on a small disk needs. */
+ * or the next base needs. */
 static uint64_t release_point(struct wal_private *w, uint64_t covered)
 {
     uint64_t seconds = wal_option_get(w, WAL_OPTION_RETAIN_SECONDS);
     uint64_t bytes = wal_option_get(w, WAL_OPTION_RETAIN_BYTES);
     uint64_t file = wal_option_get(w, WAL_OPTION_FILE_SIZE);
     uint64_t oldest = raftlog_release_point_to_free(w->log, 0);
+    uint64_t lacking = compact_space_lacking(w);
     uint64_t through = covered;
     struct raftlog_stats log = wal_log_stats(w);
 
@@ -437,9 +516,9 @@ static uint64_t release_point(struct wal_private *w, uint64_t covered)
         uint64_t old = raftlog_release_point_by_age(w->log, seconds * 1000);
         through = old < through ? old : through;
     }
-    if ((log.no_space || compact_space_lacks_file(w)) && oldest <= covered) {
-        uint64_t needed =
-            raftlog_release_point_to_free(w->log, compact_space_lacking(w));
+    if ((log.no_space || lacking > 0 || compact_space_lacks_file(w)) &&
+        oldest <= covered) {
+        uint64_t needed = raftlog_release_point_to_free(w->log, lacking);
         through = number_max(through, number_min(needed, covered));
     }
     return through;
@@ -465,7 +544,8 @@ void compact_shrink(struct wal_private *w, uint64_t written_bytes)
     bool is_quiet;
 
     pthread_mutex_lock(&w->lock);
-    is_quiet = raftlog_shrink(w->log, written_bytes);
+    is_quiet = raftlog_shrink(
+        w->log, number_min(written_bytes, wal_log_stats(w).written_bytes));
     for (int i = 0; is_quiet && i < STEPS_MAX; i++) {
         raftlog_force_sync(w->log);
         raftlog_tick(w->log);

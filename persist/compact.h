@@ -39,6 +39,9 @@ int compact_range(struct wal_private *w, uint64_t to, struct throttle *throttle,
 /* Merge the chain's files from index `first` on into one; 0 gives a base. */
 int compact_merge(struct wal_private *w, unsigned first,
                   struct throttle *throttle, struct err_info *info);
+/* After a read of the chain has given rv: end the handle if one of its files is
+ * damaged. Returns rv, or the error of the handle. */
+int compact_check_damage(struct wal_private *w, int rv, struct err_info *info);
 /* Start and finish a file of the chain. compact_finish verifies the file, adds
  * it to the chain, and removes the files that it covers. It frees the writer,
  * also on failure. */
@@ -55,7 +58,8 @@ void compact_release(struct wal_private *w);
 /* Whether the files of the log are much larger than the entries after the
  * chain, and no option retains them. */
 bool compact_has_dead_files(struct wal_private *w);
-/* Call raftlog_shrink, and wait up to 2 s until the files are returned. */
+/* Call raftlog_shrink, and wait up to 2 s until the files are returned.
+ * UINT64_MAX: even if the log is busy. */
 void compact_shrink(struct wal_private *w, uint64_t written_bytes);
 
 /* ---- compact_space.c: a full disk ---- */
@@ -65,19 +69,15 @@ int compact_space_take(struct wal_private *w, uint64_t bytes,
                        struct err_info *info);
 /* Return the size of the largest file that can be written now. */
 uint64_t compact_space_free(struct wal_private *w);
-/* Return the space for a merge of files with this size. For a base, `live` is
- * the sample of its keys; otherwise it is NULL. */
-uint64_t compact_space_of_merge(uint64_t file_bytes, const struct live *live);
-/* A merge has written this share of a base; 0: it has ended. */
-void compact_space_merged(struct wal_private *w, double share);
-/* As compact_space_take, but a small merge may begin without all of its space,
- * and then fail with ERR_NOSPACE. */
-int compact_space_take_for_merge(struct wal_private *w, uint64_t bytes,
-                                 struct err_info *info);
-/* Whether the disk has space for a segment with this large entry, without
- * taking the reserve from a pending compaction. If not, the next release makes
- * that space. The caller holds only `lock`. */
-bool compact_space_admits(struct wal_private *w, uint64_t entry_bytes);
+/* Return the size of a merge of files with this size: without any margin, and
+ * at most. For a base, `live` is the sample of its keys; otherwise NULL. */
+uint64_t compact_space_likely(uint64_t file_bytes, const struct live *live);
+uint64_t compact_space_most(uint64_t file_bytes, const struct live *live);
+/* Whether the entry leaves the space for a base. The caller holds no lock. */
+bool compact_space_admits(struct wal_private *w, const struct entry *e);
+/* Whether the disk has space for a segment with this large entry. If not, the
+ * next release makes that space. The caller holds only `lock`. */
+bool compact_space_admits_file(struct wal_private *w, uint64_t entry_bytes);
 /* Whether that space is still lacking. The caller holds `lock`. */
 bool compact_space_lacks_file(const struct wal_private *w);
 /* Whether the log leaves space free, in place of a filled reserve. */
@@ -90,19 +90,17 @@ bool compact_space_is_tight(const struct wal_private *w);
 void compact_space_check_quota(struct wal_private *w);
 /* If the disk is too small for a reserve, keep the log short instead. */
 void compact_space_check_small(struct wal_private *w);
-/* Undo that, unless compaction.lock is taken. The caller holds no lock. */
-void compact_space_give_up(struct wal_private *w);
-/* Set the space that the log leaves free, which depends on the retention
- * options, the data and compact_running. The caller holds `lock`. */
-void compact_space_limit_log(struct wal_private *w);
-/* Return how much space a small disk or a refused entry lacks. The caller holds
- * `lock`. */
+/* The caller of the next three functions holds `lock`.
+ *
+ * Measure the disk; set compaction.plan and the limit of the log. */
+void compact_space_plan(struct wal_private *w);
+/* Return how much space the plan or a refused entry lacks. */
 uint64_t compact_space_lacking(const struct wal_private *w);
-/* Let the log take most of a small disk, until the next step of a compaction.
- * Returns false on any other disk. The caller holds no lock. */
-bool compact_space_lend(struct wal_private *w);
-/* Whether a small disk has space for a segment, even if the log must leave it
- * free. The caller holds only `lock`. */
+/* Raise the limit of the log until the next step, if the entry deletes a key or
+ * no compaction can run. Returns whether that is new. */
+bool compact_space_lend(struct wal_private *w, const struct entry *e);
+/* Whether the disk has space for a segment, which the log must leave to the
+ * compaction. The caller holds only `lock`. */
 bool compact_space_is_withheld(const struct wal_private *w);
 /* Read the size of the reserve into compaction.reserve_bytes. */
 void compact_space_measure(struct wal_private *w);
@@ -129,8 +127,10 @@ int compact_now(struct wal_private *w, bool limited, struct err_info *info);
 struct space_wait {
     unsigned n_tries, n_vain;
     uint64_t until_ns;
+    bool is_refused; /* by compact_space_admits; the caller sets it */
 };
-bool compact_await_space(struct wal_private *w, struct space_wait *wait);
+bool compact_await_space(struct wal_private *w, const struct entry *e,
+                         struct space_wait *wait);
 
 /* The caller of all functions below holds `lock`.
  *

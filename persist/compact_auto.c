@@ -99,20 +99,20 @@ void compact_leave(struct wal_private *w)
     pthread_mutex_unlock(&w->compaction.lock);
 }
 
-/* Changes when the log gains, compacts or releases entries. */
+/* Changes when entries are appended, compacted, merged or released. */
 static uint64_t progress(const struct wal_private *w)
 {
     return raftlog_first_index(w->log) + w->estimate.covered_seq +
-           raftlog_last_index(w->log);
+           raftlog_last_index(w->log) + w->counters.chain_bytes;
 }
 
 /* An append may hold a lock of the program, so it never waits for a call that
  * can run callbacks. A log that is kept short needs the complete pass, whose
  * merge and shrinking make the space for the next one. */
-bool compact_await_space(struct wal_private *w, struct space_wait *wait)
+bool compact_await_space(struct wal_private *w, const struct entry *e,
+                         struct space_wait *wait)
 {
     struct compaction *c = &w->compaction;
-    uint64_t pass, covered, before;
     bool may_help;
 
     pthread_mutex_lock(&w->lock);
@@ -120,24 +120,31 @@ bool compact_await_space(struct wal_private *w, struct space_wait *wait)
         wait->until_ns = wal_now_ns(w) + (uint64_t)WAIT_MS * NS_PER_MS;
     }
     may_help = wait->n_tries <= SPACE_TRIES && wait->n_vain < VAIN_TRIES &&
-               is_running(w) && wal_now_ns(w) < wait->until_ns;
-    if (may_help) {
-        pass = c->n_begun + 1;
-        covered = w->estimate.covered_seq;
-        before = progress(w);
+               wal_now_ns(w) < wait->until_ns;
+    bool is_lent = may_help && !wait->is_refused && compact_space_lend(w, e);
+
+    may_help = is_lent || (may_help && compact_can_run(w));
+    if (may_help && !is_lent) {
+        uint64_t pass = c->n_begun + 1, covered = w->estimate.covered_seq;
+        uint64_t before = progress(w);
+        int64_t wanted = c->plan.wanted_bytes;
+
         c->n_urgent++;
+        c->n_refused += wait->is_refused;
         c->lacks_space = true;
         compact_wake(w);
         while (compact_can_run(w) && c->n_ended < pass &&
-               (w->estimate.covered_seq == covered ||
-                compact_space_is_in_use(w)) &&
+               (wait->is_refused ? c->plan.spare_bytes < wanted
+                                 : w->estimate.covered_seq == covered ||
+                                       compact_space_is_in_use(w)) &&
                compact_wait(w, wait->until_ns)) {
         }
+        c->n_refused -= wait->is_refused;
         c->n_urgent--;
-        wait->n_vain += progress(w) == before;
+        wait->n_vain += c->n_ended >= pass && progress(w) == before;
     }
     pthread_mutex_unlock(&w->lock);
-    return may_help && (!has_caller(w) || compact_space_lend(w));
+    return may_help;
 }
 
 /* ---- whether it is due ----------------------------------------------------*/
@@ -150,6 +157,9 @@ static bool is_demanded(struct wal_private *w, uint64_t n_entries)
     struct raftlog_stats log = wal_log_stats(w);
 
     return log.no_space || compact_space_lacks_file(w) ||
+           w->compaction.n_refused > 0 ||
+           (int64_t)raftlog_frame_bytes(w->log, e->covered_seq + 1) >=
+               w->compaction.plan.spare_bytes ||
            (log.n_segments > 1 && compact_space_is_tight(w)) ||
            (limit > 0 && wal_log_bytes(w) >= limit) ||
            estimate_is_mostly_dead(&e->live, w->counters.chain_bytes,
@@ -184,14 +194,6 @@ bool compact_is_due(struct wal_private *w)
 
 /* ---- compacting -----------------------------------------------------------*/
 
-static uint64_t written_bytes(struct wal_private *w)
-{
-    pthread_mutex_lock(&w->lock);
-    uint64_t bytes = wal_log_stats(w).written_bytes;
-    pthread_mutex_unlock(&w->lock);
-    return bytes;
-}
-
 int compact_all(struct wal_private *w, enum compact_mode mode,
                 struct err_info *info)
 {
@@ -214,7 +216,9 @@ int compact_all(struct wal_private *w, enum compact_mode mode,
     rv = limited && compact_must_end(w) ? ERR_STOPPED : 0;
     pthread_mutex_unlock(&w->lock);
     rv = rv == 0 ? commit_force(w, info) : rv;
-    written = written_bytes(w);
+    pthread_mutex_lock(&w->lock);
+    written = wal_log_stats(w).written_bytes;
+    pthread_mutex_unlock(&w->lock);
     throttle_start(&throttle, w, limited);
     rv = rv == 0 ? compact_range(w, to, &throttle, info) : rv;
     if (rv == 0 && mode == COMPACT_MANUAL && w->compaction.chain.n_files > 1) {
@@ -295,7 +299,7 @@ static int run_pass(struct wal_private *w, bool shrinks, bool *is_due)
     pthread_mutex_unlock(&w->lock);
     if (rv != ERR_STOPPED &&
         (shrinks || (rests && compact_has_dead_files(w)))) {
-        compact_shrink(w, written_bytes(w));
+        compact_shrink(w, UINT64_MAX);
     }
     c->rest_ns = rests && rv != ERR_STOPPED ? UINT64_MAX : c->rest_ns;
     c->is_resting = false;
@@ -313,6 +317,7 @@ static uint64_t pass_ms(struct wal_private *w, bool *has_failed)
 
     c->is_wanted = c->lacks_space = false;
     c->n_begun++;
+    compact_space_plan(w);
     pthread_mutex_unlock(&w->lock);
     compact_space_follow(w);
     rv = run_pass(w, lacks_space, &is_due);
@@ -343,6 +348,8 @@ static void *auto_main(void *arg)
 
         if (!is_running(w) || commit_failure(w, NULL) != 0) {
             next_ns = now + (uint64_t)SLEEP_MS * NS_PER_MS;
+        } else if (c->n_entering > 0) { /* the mutex would not let it in */
+            next_ns = now + SLICE_MS * NS_PER_MS;
         } else if (now >= next_ns || c->lacks_space ||
                    (c->is_wanted && !has_failed)) {
             uint64_t ms = pass_ms(w, &has_failed);
@@ -400,7 +407,7 @@ void compact_auto_stop(struct wal_private *w)
     if (catches_up && compact_is_due(w)) {
         (void)run_pass(w, true, &is_due);
     } else if (is_running(w) && commit_failure(w, NULL) == 0) {
-        compact_shrink(w, written_bytes(w));
+        compact_shrink(w, UINT64_MAX);
     }
     pthread_mutex_lock(&w->lock);
     c->stop = true;

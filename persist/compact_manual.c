@@ -125,6 +125,7 @@ static int compare(struct comparison *c, struct err_info *info)
     if (rv == 0 && !c->is_skipped) {
         rv = merge_chain(w->snapshot_dir, &w->compaction.chain, 0, on_record, c,
                          info);
+        rv = compact_check_damage(w, rv, info);
     }
     rv = rv == 0 && !c->is_skipped ? read_store(c) : rv;
     if (rv == 0 && c->store.n_keys > c->log.n_keys && !is_appending(w, to)) {

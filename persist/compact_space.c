@@ -1,24 +1,21 @@
-/* Reserves disk space for compaction.
+/* Keeps disk space for the compaction, which frees space.
  *
- * Compaction frees space, so it must work on a full disk. dir/reserve is a file
- * of zeroes that is emptied when a compaction lacks space. If there is still
- * too little, runs are smaller (compact.c). While the file is empty, also in a
- * later process, the log leaves that space free and reuses two small files.
+ * Only a new base drops dead data, and it is written next to the old chain. So
+ * an append that sets a key must leave the space for a base, counted as if the
+ * log had become deltas. A deletion is never refused for that: it makes the
+ * base smaller. The files of the log leave the same space.
  *
- * A small disk gets no file, and its log behaves the same until an append
- * finds the automatic compaction off. Only a full disk overrides the retention
- * options, so a log that retains files leaves just what its data need.
- *
- * The log also leaves the space for a new base. Otherwise log and deltas could
- * fill the disk with dead data that no merge can drop.
+ * Another program can take that space. dir/reserve is a file of zeroes that is
+ * emptied then. While it is empty, also in a later process, the log leaves its
+ * size free and reuses two small files. A small disk gets no reserve, and its
+ * log behaves the same, unless it retains files or cannot be compacted.
  *
  * A quota that the free space does not show empties the reserve, once a file
  * has been refused. The log then has only its two files, until a reserve can be
  * created again.
  *
- * The reserve has twice the size of the data, for a delta and a merge. The data
- * is the chain and the log after it. The upper limit is the memory of a run or
- * the maximum size of a segment, whichever is less. */
+ * The reserve has twice the size of chain and log, for a delta and a merge, but
+ * at most the memory of a run or the size of a segment. */
 #include "persist/compact.h"
 
 #include <inttypes.h>
@@ -32,10 +29,11 @@ enum {
     USEFUL_BYTES = 4 * MARGIN_BYTES,
     /* On a full disk, even an idle log still accepts up to 4 MiB of data. */
     RESERVE_BYTES_MIN = 8 * 1024 * 1024,
-    LAST_BYTES = 2 * 1024 * 1024,    /* of a small disk; they are never lent */
     LARGE_SPARE_BYTES = 1024 * 1024, /* free after the file of an entry */
     PROBE_PAUSE_S_MAX = 64,
-    AMPLE_BASES = 16, /* with this space, the pace alone keeps enough free */
+    CREDIT_BYTES_MAX = 1024 * 1024, /* appended between two measurements */
+    RECORD_BYTES = 12, /* more for an operation in a delta than in the log */
+    STEP_PART = 8,     /* of the disk; no segment of the log is larger */
     PLENTY = 4 /* the reserve grows by at most this part of the free space */
 };
 
@@ -79,7 +77,9 @@ static uint64_t free_bytes(const struct wal_private *w)
 {
     uint64_t bytes = 0;
 
-    return file_free_bytes(w->dir, &bytes) == 0 ? bytes : 0;
+    return file_free_bytes(w->dir, &bytes) == 0
+               ? number_min(bytes, BUDGET_UNKNOWN_BYTES)
+               : BUDGET_UNKNOWN_BYTES;
 }
 
 static enum space_state state_of(const struct wal_private *w)
@@ -92,31 +92,17 @@ bool compact_space_is_in_use(const struct wal_private *w)
     return state_of(w) != SPACE_NORMAL;
 }
 
-/* Return the space for a delta and a merge. It changes in steps, because each
- * increase cancels the preparation of a segment. The caller holds `lock`. */
-static uint64_t working_bytes(const struct wal_private *w)
-{
-    const struct live *live = &w->estimate.live;
-    uint64_t data = live->unit > 0 ? live_bytes(live) : w->counters.chain_bytes;
+/* ---- the space for a base -------------------------------------------------*/
 
-    return LAST_BYTES + 3 * data / USEFUL_BYTES * USEFUL_BYTES;
+uint64_t compact_space_likely(uint64_t file_bytes, const struct live *live)
+{
+    return live != NULL && live->unit > 0
+               ? number_min(file_bytes,
+                            live_bytes(live) - LIVE_SPARE_UNITS * live->unit)
+               : file_bytes;
 }
 
-/* Return the space that the log leaves free: for a base, or in place of a
- * filled reserve. The caller holds `lock`. */
-static uint64_t left_bytes(const struct wal_private *w)
-{
-    bool retains = wal_option_get(w, WAL_OPTION_RETAIN_BYTES) > 0 ||
-                   wal_option_get(w, WAL_OPTION_RETAIN_SECONDS) > 0;
-    uint64_t bytes = retains && state_of(w) == SPACE_SMALL_DISK
-                         ? number_min(bytes_max(w), working_bytes(w))
-                         : bytes_max(w);
-
-    return number_max(compact_space_is_in_use(w) ? bytes : 0,
-                      w->compaction.base_bytes);
-}
-
-uint64_t compact_space_of_merge(uint64_t file_bytes, const struct live *live)
+uint64_t compact_space_most(uint64_t file_bytes, const struct live *live)
 {
     uint64_t bytes = file_bytes + file_bytes / 8;
 
@@ -125,58 +111,115 @@ uint64_t compact_space_of_merge(uint64_t file_bytes, const struct live *live)
                : bytes;
 }
 
-/* Return the space that the next base still needs. It is 0 if the base cannot
- * fit, or if even after it too little would be left for the log: then the
- * program gets the rest of the disk. It grows in steps, like working_bytes. The
- * caller holds `lock`. */
-static uint64_t base_bytes(const struct wal_private *w)
+/* Whether the log leaves the size of a reserve free. */
+static bool replaces_reserve(const struct wal_private *w)
 {
-    const struct compaction *c = &w->compaction;
-    const struct live *live = &w->estimate.live;
-    uint64_t space =
-        free_bytes(w) + raftlog_usage(w->log).file_bytes + c->reserve_bytes;
-    uint64_t all = compact_space_of_merge(
-        w->counters.chain_bytes + wal_log_bytes(w), live);
-    uint64_t bytes =
-        number_excess(all, (uint64_t)((double)all * c->merged_share));
-    uint64_t dead = number_excess(w->counters.chain_bytes, all);
-
-    if (!__atomic_load_n(&w->compact_running, __ATOMIC_RELAXED) ||
-        live->unit == 0 || space < bytes || space + dead < bytes + all / 4 ||
-        space >= AMPLE_BASES * all) {
-        return 0;
+    if (state_of(w) != SPACE_SMALL_DISK) {
+        return compact_space_is_in_use(w);
     }
-    /* The last two files of the log and their deltas can precede the merge. */
-    bytes += number_min(2 * LAST_BYTES, all / 4);
-    return bytes > c->base_bytes + number_max(bytes / 8, USEFUL_BYTES)
-               ? bytes
-               : number_min(bytes, c->base_bytes);
+    return wal_option_get(w, WAL_OPTION_RETAIN_BYTES) == 0 &&
+           wal_option_get(w, WAL_OPTION_RETAIN_SECONDS) == 0 &&
+           (!w->compaction.plan.is_lent || compact_can_run(w));
 }
 
-void compact_space_limit_log(struct wal_private *w)
+void compact_space_plan(struct wal_private *w)
 {
-    enum space_state state = state_of(w);
+    const struct estimate *e = &w->estimate;
+    const struct live *live = e->lacks_entries ? NULL : &e->live;
+    struct space_plan *p = &w->compaction.plan;
 
-    if (!w->compaction.stop) { /* else the log is being closed */
-        w->compaction.base_bytes = base_bytes(w);
-        raftlog_leave_free(w->log,
-                           state == SPACE_QUOTA ? UINT64_MAX : left_bytes(w));
+    if (w->compaction.stop) {
+        return;
     }
+    struct raftlog_usage log = raftlog_usage(w->log);
+    uint64_t written = __atomic_load_n(&p->written_bytes, __ATOMIC_RELAXED);
+    uint64_t own = log.file_bytes + w->counters.chain_bytes + written;
+    uint64_t n_records = raftlog_last_index(w->log) - e->covered_seq +
+                         e->n_older_extra + e->n_recent_extra;
+    uint64_t files = w->counters.chain_bytes +
+                     raftlog_frame_bytes(w->log, e->covered_seq + 1) +
+                     raftlog_pending_bytes(w->log) + n_records * RECORD_BYTES;
+    uint64_t base = compact_space_most(files, live);
+
+    p->free_bytes = free_bytes(w) + w->compaction.reserve_bytes;
+    if (state_of(w) == SPACE_QUOTA) {
+        p->free_bytes = number_min(
+            p->free_bytes,
+            number_max(bytes_max(w), number_excess(p->quota_bytes, own)));
+    } else {
+        p->quota_bytes = own + w->compaction.reserve_bytes;
+    }
+    p->loan_bytes = (base - compact_space_likely(files, live)) / 3;
+    p->spare_bytes =
+        (int64_t)(p->free_bytes + own) -
+        (int64_t)(2 * log.segment_bytes_min + files + base + MARGIN_BYTES);
+    /* A segment is released only when all of it has become deltas. */
+    p->left_bytes =
+        number_max(number_excess(base + MARGIN_BYTES,
+                                 written + (p->is_lent ? p->loan_bytes : 0)),
+                   number_min((p->free_bytes + own - log.job_bytes) / STEP_PART,
+                              log.segment_bytes_max) +
+                       log.segment_bytes_min + USEFUL_BYTES);
+    p->left_bytes =
+        number_max(p->left_bytes, replaces_reserve(w) ? bytes_max(w) : 0);
+    raftlog_leave_free(w->log,
+                       state_of(w) == SPACE_QUOTA ? UINT64_MAX : p->left_bytes);
 }
 
-void compact_space_merged(struct wal_private *w, double share)
+static bool has_operation(const struct entry *e, bool deletes)
 {
+    for (struct entry rest = *e, op; entry_next(&rest, &op);) {
+        if ((op.kind == ENTRY_DEL) == deletes) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Each byte takes space in a delta, and in the base. A batch that also deletes
+ * may only move data, as the worker of a queue does, so it gets the loan. */
+bool compact_space_admits(struct wal_private *w, const struct entry *e)
+{
+    struct space_plan *p = &w->compaction.plan;
+    uint64_t size = entry_size(e) + RAFTLOG_ENTRY_OVERHEAD;
+    int64_t cost = (int64_t)(size + compact_space_most(size, NULL));
+    bool admits = true;
+
+    if (__atomic_sub_fetch(&p->credit_bytes, cost, __ATOMIC_RELAXED) >= 0) {
+        return true;
+    }
     pthread_mutex_lock(&w->lock);
-    w->compaction.merged_share = share;
-    compact_space_limit_log(w);
+    compact_space_plan(w);
+    int64_t credit = (p->spare_bytes - cost) / 2;
+
+    if (p->spare_bytes < cost && has_operation(e, false)) {
+        cost -= has_operation(e, true) ? (int64_t)p->loan_bytes : 0;
+        admits = p->spare_bytes >= cost;
+    }
+    if (!admits || (credit > 0 && w->compaction.n_refused == 0)) {
+        p->wanted_bytes = admits ? 0 : cost;
+    }
+    __atomic_store_n(&p->credit_bytes,
+                     credit < CREDIT_BYTES_MAX ? credit : CREDIT_BYTES_MAX,
+                     __ATOMIC_RELAXED);
     pthread_mutex_unlock(&w->lock);
+    return admits;
+}
+
+bool compact_space_lend(struct wal_private *w, const struct entry *e)
+{
+    struct space_plan *p = &w->compaction.plan;
+    bool lends = !p->is_lent && (!compact_can_run(w) || has_operation(e, true));
+
+    p->is_lent |= lends;
+    return lends; /* the next try measures the disk */
 }
 
 /* Return how much the disk lacks for the file of a large entry. */
 static uint64_t lacking_for(const struct wal_private *w, uint64_t entry_bytes)
 {
     struct raftlog_usage log = raftlog_usage(w->log);
-    uint64_t left = log.n_segments >= 2 ? left_bytes(w) : 0;
+    uint64_t left = log.n_segments >= 2 ? w->compaction.plan.left_bytes : 0;
 
     return entry_bytes == 0
                ? 0
@@ -185,7 +228,7 @@ static uint64_t lacking_for(const struct wal_private *w, uint64_t entry_bytes)
                                free_bytes(w));
 }
 
-bool compact_space_admits(struct wal_private *w, uint64_t entry_bytes)
+bool compact_space_admits_file(struct wal_private *w, uint64_t entry_bytes)
 {
     uint64_t lacking = lacking_for(w, entry_bytes);
 
@@ -205,11 +248,12 @@ bool compact_space_lacks_file(const struct wal_private *w)
 
 uint64_t compact_space_lacking(const struct wal_private *w)
 {
-    return number_max(lacking_for(w, w->commit.refused_bytes),
-                      state_of(w) == SPACE_SMALL_DISK
-                          ? number_excess(left_bytes(w), free_bytes(w))
-                          : 0);
+    return number_max(
+        lacking_for(w, w->commit.refused_bytes),
+        number_excess(w->compaction.plan.left_bytes, free_bytes(w)));
 }
+
+/* ---- the reserve ----------------------------------------------------------*/
 
 static void record(struct wal_private *w, uint64_t bytes,
                    enum space_state state)
@@ -217,7 +261,8 @@ static void record(struct wal_private *w, uint64_t bytes,
     pthread_mutex_lock(&w->lock);
     w->compaction.reserve_bytes = bytes;
     __atomic_store_n(&w->compaction.space, state, __ATOMIC_RELAXED);
-    compact_space_limit_log(w);
+    w->compaction.plan.is_lent = false;
+    compact_space_plan(w);
     pthread_mutex_unlock(&w->lock);
 }
 
@@ -272,14 +317,16 @@ static void assume_quota(struct wal_private *w)
 void compact_space_check_quota(struct wal_private *w)
 {
     struct raftlog_usage log;
-    uint64_t large;
+    uint64_t large, left;
 
     pthread_mutex_lock(&w->lock);
     log = raftlog_usage(w->log);
     large = w->commit.refused_bytes;
+    left = w->compaction.plan.left_bytes;
     pthread_mutex_unlock(&w->lock);
-    if ((log.is_full || large > 0) && state_of(w) == SPACE_NORMAL &&
-        free_bytes(w) >= 2 * (log.segment_bytes + large) + MARGIN_BYTES) {
+    if ((log.is_full || large > 0) && log.n_refusals > 0 &&
+        state_of(w) == SPACE_NORMAL &&
+        free_bytes(w) >= left + 2 * (log.segment_bytes + large)) {
         assume_quota(w);
     }
 }
@@ -292,39 +339,20 @@ static bool is_small(const struct wal_private *w)
 
 void compact_space_check_small(struct wal_private *w)
 {
-    if (state_of(w) == SPACE_NORMAL && is_small(w)) {
+    if ((state_of(w) == SPACE_NORMAL || state_of(w) == SPACE_QUOTA) &&
+        is_small(w)) {
         record(w, 0, SPACE_SMALL_DISK);
     }
 }
 
-void compact_space_give_up(struct wal_private *w)
-{
-    if (state_of(w) == SPACE_SMALL_DISK &&
-        pthread_mutex_trylock(&w->compaction.lock) == 0) {
-        if (state_of(w) == SPACE_SMALL_DISK) {
-            record(w, 0, SPACE_NORMAL);
-        }
-        pthread_mutex_unlock(&w->compaction.lock);
-    }
-}
-
-bool compact_space_lend(struct wal_private *w)
-{
-    bool lends;
-
-    pthread_mutex_lock(&w->lock);
-    lends = state_of(w) == SPACE_SMALL_DISK;
-    if (lends) {
-        raftlog_leave_free(w->log, number_min(bytes_max(w), LAST_BYTES));
-    }
-    pthread_mutex_unlock(&w->lock);
-    return lends;
-}
-
 bool compact_space_is_withheld(const struct wal_private *w)
 {
-    return state_of(w) == SPACE_SMALL_DISK &&
-           free_bytes(w) >= raftlog_usage(w->log).segment_bytes + MARGIN_BYTES;
+    uint64_t segment = raftlog_usage(w->log).segment_bytes;
+    uint64_t bytes = free_bytes(w);
+
+    return compact_can_run(w) && state_of(w) != SPACE_EMPTIED &&
+           bytes >= segment + MARGIN_BYTES &&
+           bytes < w->compaction.plan.left_bytes + 2 * segment;
 }
 
 bool compact_space_is_tight(const struct wal_private *w)
@@ -338,10 +366,10 @@ uint64_t compact_space_free(struct wal_private *w)
     uint64_t bytes;
 
     compact_space_measure(w);
-    bytes = free_bytes(w) + w->compaction.reserve_bytes;
-    bytes =
-        state_of(w) == SPACE_QUOTA ? number_min(bytes, bytes_max(w)) : bytes;
-    return bytes > MARGIN_BYTES ? bytes - MARGIN_BYTES : 0;
+    pthread_mutex_lock(&w->lock);
+    bytes = w->compaction.plan.free_bytes;
+    pthread_mutex_unlock(&w->lock);
+    return number_excess(bytes, MARGIN_BYTES);
 }
 
 int compact_space_take(struct wal_private *w, uint64_t bytes,
@@ -360,16 +388,6 @@ int compact_space_take(struct wal_private *w, uint64_t bytes,
                    "cannot compact %s: it needs %" PRIu64
                    " bytes on the device; free some",
                    w->dir, bytes);
-}
-
-/* Only a merge shows how much it drops. A failed attempt costs little if the
- * files are as small as the reserve. */
-int compact_space_take_for_merge(struct wal_private *w, uint64_t bytes,
-                                 struct err_info *info)
-{
-    int rv = compact_space_take(w, bytes, info);
-
-    return compact_space_is_in_use(w) && bytes <= 2 * bytes_max(w) ? 0 : rv;
 }
 
 static void resize(struct wal_private *w, uint64_t from, uint64_t to)
@@ -403,10 +421,7 @@ void compact_space_keep(struct wal_private *w)
         return;
     }
     if (is_small(w)) {
-        if ((state_of(w) == SPACE_NORMAL || state_of(w) == SPACE_SMALL_DISK) &&
-            __atomic_load_n(&w->compact_running, __ATOMIC_RELAXED)) {
-            record(w, 0, SPACE_SMALL_DISK); /* also follows the data */
-        }
+        compact_space_check_small(w);
         return; /* the program needs all of a small disk */
     }
     pthread_mutex_lock(&w->lock);

@@ -173,6 +173,20 @@ enum space_state {
     SPACE_QUOTA       /* emptied, and df hides the limit */
 };
 
+/* The last measurement of the disk; see compact_space.c. */
+struct space_plan {
+    uint64_t free_bytes;  /* with the reserve */
+    uint64_t left_bytes;  /* the log leaves them free */
+    int64_t spare_bytes;  /* beyond the needs of the next base; < 0: lacking */
+    uint64_t loan_bytes;  /* of these needs, which deletions may use */
+    int64_t wanted_bytes; /* spare bytes for the last append that was refused */
+    int64_t
+        credit_bytes; /* atomic; may be appended until the next measurement */
+    uint64_t written_bytes; /* atomic; of the unfinished base or delta */
+    uint64_t quota_bytes;   /* of all files, before a quota was found */
+    bool is_lent;           /* the log has the loan, until the next step */
+};
+
 struct compaction {
     pthread_mutex_t lock;
     struct snapshot_manifest chain;
@@ -187,19 +201,20 @@ struct compaction {
     enum space_state space; /* atomic; changed under both locks */
     uint64_t probe_ns;      /* with a quota, no reserve is created before */
     uint64_t probe_pause_s; /* the last such pause */
+    uint64_t retry_ns;      /* a base did not fit; none is due before */
     /* The rest is guarded by wal_private.lock. */
-    uint64_t base_bytes; /* the log leaves them free for a new base */
-    double merged_share; /* of that base, during its merge */
+    struct space_plan plan;
     pthread_cond_t wake;
     unsigned n_urgent;   /* calls that wait for the compaction */
     unsigned n_entering; /* those of them in compact_enter */
+    unsigned n_refused;  /* those that compact_space_admits has refused */
     bool has_caller;     /* atomic; from compact_enter to compact_leave */
     bool is_wanted;      /* the next pass is to begin now */
     bool lacks_space;    /* the same for an append on a full disk */
     bool is_idle;        /* the last pass has failed, or found nothing due */
     uint64_t n_begun, n_ended; /* passes of the thread */
-    bool stop;
-    uint64_t stop_ns; /* a close compacts until then; 0: open */
+    bool stop;                 /* the log is being closed, or is a backup */
+    uint64_t stop_ns;          /* a close compacts until then; 0: open */
     pthread_t thread;
     bool has_thread;
 };
@@ -283,6 +298,8 @@ struct wal_private *wal_inside(wal_t *wal);
 bool wal_is_forked(const struct wal_private *w);
 /* Add the remedy for a damaged directory, unless the message has it. */
 void wal_add_remedy(const char *dir, struct err_info *info);
+/* The same for damage that ends a handle. */
+void wal_add_rescue(const char *dir, struct err_info *info);
 /* As error_return, but the message of ERR_CORRUPT gets that remedy. */
 int wal_return(const char *dir, int code, struct err_info *info);
 
@@ -330,8 +347,8 @@ int commit_force(struct wal_private *w, struct err_info *info);
 uint64_t commit_durable_seq(struct wal_private *w);
 /* Return the error that stopped the log, with a message in info, or 0. */
 int commit_failure(const struct wal_private *w, struct err_info *info);
-/* Stop the log permanently; the first error is kept. The caller holds
- * `lock`. */
+/* Stop the log permanently. The first error is kept, as ERR_CORRUPT or ERR_IO.
+ * The caller holds `lock`. */
 void commit_fail(struct wal_private *w, const struct err_info *info);
 /* Wait at most timeout_ms for progress of the log. The caller holds `lock`,
  * which is released while waiting. */

@@ -4,7 +4,7 @@
 
 #include "util/number.h"
 
-enum { UNIT_MIN = 4096, RECORD_OVERHEAD = 16, SPARE_UNITS = 4 };
+enum { UNIT_MIN = 4096, RECORD_OVERHEAD = 16 };
 
 static const char magic[] = "CKVLIVE1";
 
@@ -68,7 +68,7 @@ void live_update(struct live *l, uint64_t hash, bool exists, size_t bytes)
 
 uint64_t live_bytes(const struct live *l)
 {
-    uint64_t bytes = SPARE_UNITS * l->unit;
+    uint64_t bytes = LIVE_SPARE_UNITS * l->unit;
 
     for (unsigned i = 0; i < l->n_keys; i++) {
         bytes += number_max(l->sizes[i], l->unit);

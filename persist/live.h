@@ -19,6 +19,7 @@
 enum {
     LIVE_KEYS_MAX = 256,
     LIVE_BUCKETS = 8192,
+    LIVE_SPARE_UNITS = 4, /* live_bytes adds them */
     LIVE_ENCODED_MAX = 8 + SNAPSHOT_ID_SIZE + 8 + 12 * LIVE_KEYS_MAX
 };
 

@@ -156,6 +156,7 @@ static int open_log(struct wal_private *w, bool is_copy, struct err_info *info)
     options.n_pooled_max = POOLED_MAX;
     options.write_delay_ms = WAL_WRITE_DELAY_MS;
     options.compresses = wal_option_get(w, WAL_OPTION_COMPRESSION) != 0;
+    options.compresses_large = true;
     options.cover = &cover;
     options.must_exist = cover.index > 0 && !is_copy;
     options.accepts_short = !is_strict(w);
@@ -323,6 +324,7 @@ int wal_private_open_copy(const struct wal_private *source, const char *dir,
     }
     (void)snprintf(w->dir, sizeof w->dir, "%s", dir);
     memcpy(w->cluster_id, source->cluster_id, sizeof w->cluster_id);
+    w->compaction.stop = true;
     w->options[WAL_OPTION_SYNC_POLICY] = WAL_SYNC_INTERVAL;
     w->options[WAL_OPTION_FILE_SIZE] =
         wal_option_get(source, WAL_OPTION_FILE_SIZE);

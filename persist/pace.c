@@ -38,8 +38,11 @@ static double log_length(const struct wal_private *w)
         e->live.unit > 0 ? live_bytes(&e->live) : w->counters.chain_bytes;
     uint64_t for_data = number_max(number_min(DATA_FACTOR * data, option),
                                    w->compaction.limits.burst_bytes);
-    uint64_t for_disk = number_max(
-        raftlog_usage(w->log).limit_bytes / DISK_PART, DISK_LIMIT_MIN);
+    int64_t spare = w->compaction.plan.spare_bytes;
+    uint64_t for_disk =
+        number_max(number_min(raftlog_usage(w->log).limit_bytes / DISK_PART,
+                              spare > 0 ? (uint64_t)spare : 0),
+                   DISK_LIMIT_MIN);
     double of_data =
         option == 0 ? 0 : (double)wal_log_bytes(w) / (double)for_data;
     double of_disk = (double)raftlog_frame_bytes(w->log, e->covered_seq + 1) /

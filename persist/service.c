@@ -69,7 +69,7 @@ static void on_fatal(void *ctx, const struct err_info *info)
     struct err_info failure = *info;
 
     if (info->code == ERR_CORRUPT) {
-        wal_add_remedy(((struct wal_private *)ctx)->dir, &failure);
+        wal_add_rescue(((struct wal_private *)ctx)->dir, &failure);
     } else {
         err_add(&failure,
                 "; check the disk, then close the log and open it again");
@@ -141,9 +141,10 @@ static void *job_main(void *arg)
         if (!take_job(s, &job)) {
             break;
         }
-        pthread_mutex_unlock(&w->lock);
         /* Before a new segment takes the space: a burst can fill the disk
          * between two checks of the automatic compaction. */
+        compact_space_plan(w);
+        pthread_mutex_unlock(&w->lock);
         compact_space_follow(w);
         job.work(job.arg);
         pthread_mutex_lock(&w->lock);

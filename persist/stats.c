@@ -79,6 +79,7 @@ static void get_counters(const struct counters *c, uint64_t now_ns,
 static void get_log(const struct wal_private *w, persist_stats_t *out)
 {
     const struct raftlog_latency *latency = raftlog_latency(w->log);
+    const struct space_plan *plan = &w->compaction.plan;
     struct raftlog_stats log = wal_log_stats(w);
 
     describe(log.sync.policy == RAFTLOG_SYNC_ALWAYS ? &latency->write_us
@@ -91,7 +92,8 @@ static void get_log(const struct wal_private *w, persist_stats_t *out)
     out->disk_bytes = log.bytes_on_disk + out->compressed_log_size +
                       w->compaction.reserve_bytes;
     out->pending_bytes = log.pending_bytes;
-    out->no_space = log.no_space && !compact_space_is_withheld(w);
+    out->no_space = (log.no_space && !compact_space_is_withheld(w)) ||
+                    plan->spare_bytes < plan->wanted_bytes;
     out->log_was_short = w->was_short;
     out->last_seq = raftlog_last_index(w->log);
     out->durable_seq = raftlog_durable_index(w->log);

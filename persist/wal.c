@@ -36,13 +36,10 @@ is_set(const int *field)
     return *(const volatile int *)field != 0;
 }
 
-static void copy_field(struct wal_private *w, bool *copy, const int *field)
+static void copy_field(bool *copy, const int *field)
 {
     if (__atomic_load_n(copy, __ATOMIC_RELAXED) != is_set(field)) {
-        pthread_mutex_lock(&w->lock);
         __atomic_store_n(copy, is_set(field), __ATOMIC_RELAXED);
-        compact_space_limit_log(w);
-        pthread_mutex_unlock(&w->lock);
     }
 }
 
@@ -64,8 +61,8 @@ struct wal_private *wal_inside(wal_t *wal)
         return NULL;
     }
     w = wal->wal_private;
-    copy_field(w, &w->compact_running, &wal->compact_running);
-    copy_field(w, &w->incremental_running, &wal->incremental_running);
+    copy_field(&w->compact_running, &wal->compact_running);
+    copy_field(&w->incremental_running, &wal->incremental_running);
     return w;
 }
 
@@ -77,6 +74,15 @@ void wal_add_remedy(const char *dir, struct err_info *info)
         err_add(info, dir);
         err_add(info, "`");
     }
+}
+
+void wal_add_rescue(const char *dir, struct err_info *info)
+{
+    err_add(info,
+            "; append the store in memory to a log in a new directory, or "
+            "else restore a backup or run `concordctl salvage ");
+    err_add(info, dir);
+    err_add(info, "`");
 }
 
 int wal_return(const char *dir, int code, struct err_info *info)
@@ -152,7 +158,7 @@ int wal_start_incremental_sync(wal_t *wal, void *engine)
         return -1;
     }
     __atomic_store_n(&wal->incremental_running, 1, __ATOMIC_RELAXED);
-    copy_field(w, &w->incremental_running, &wal->incremental_running);
+    copy_field(&w->incremental_running, &wal->incremental_running);
     pthread_mutex_lock(&w->lock);
     service_tick(w);
     service_wake(w);

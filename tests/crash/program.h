@@ -31,7 +31,8 @@ enum { WAITS_MAX = 300, LIFE_S = 240 }; /* calls of host_run_ms; for a hang */
     X(large_values) X(delayed_appends)
 /* clang-format on */
 /* These need -f. */
-#define DISK_EVENTS(X) X(full_disks) X(small_volumes)
+#define DISK_EVENTS(X)                                                         \
+    X(full_disks) X(small_volumes) X(filled_volumes) X(churns)
 
 /* What outlasts a life. */
 struct world {

@@ -93,15 +93,81 @@ void step_full_disk(void)
     world->seen.full_disks++;
 }
 
+/* ---- a small volume ---- */
+
+/* A queue has the keys after those of step_small_volume. */
+enum { SMALL_KEYS = 60, QUEUE_KEYS = MAP_KEYS - SMALL_KEYS };
+
+static unsigned queue_key(unsigned i)
+{
+    return SMALL_KEYS + i % QUEUE_KEYS;
+}
+
+static uint64_t data_bytes(void)
+{
+    uint64_t bytes = 0;
+    for (unsigned key = 0; key < MAP_KEYS; key++) {
+        bytes += map_stamp_bytes(store.stamps[key]);
+    }
+    return bytes;
+}
+
+/* Returns false if the job is refused, which the manual must allow. */
+static bool try_job(unsigned i, unsigned value_bytes)
+{
+    uint64_t stamp = map_stamp(++p->serial, value_bytes);
+    if (try_append(queue_key(i), stamp)) {
+        return true;
+    }
+    if (data_bytes() + value_bytes + MIB > p->volume_mib * MIB / 5 * 2) {
+        return false;
+    }
+    append_with_retries(queue_key(i), stamp);
+    return true;
+}
+
+/* A queue takes up to half of the volume, and keeps its length while as much as
+ * the volume passes through it. Then it may grow until it is refused. */
+static void fill_with_queue(void)
+{
+    unsigned n_fitting = ONE_OF(300, 3000), next = 0;
+    unsigned value_bytes = p->volume_mib * MIB / n_fitting;
+    unsigned length = n_fitting * ONE_OF(20, 30, 38, 50) / 100;
+    bool grows = draw(2);
+    trace("fill a small volume");
+    for (; next < length + n_fitting && try_job(next, value_bytes); next++) {
+        if (next >= length) {
+            append_with_retries(queue_key(next - length), 0);
+        }
+    }
+    world->seen.churns += next == length + n_fitting;
+    for (unsigned i = 0; grows && try_job(next + i, value_bytes); i++) {
+        EXPECT(i < n_fitting);
+    }
+    world->seen.filled_volumes += grows;
+}
+
+static void delete_queue(void)
+{
+    trace("delete the queue");
+    for (unsigned key = SMALL_KEYS; key < MAP_KEYS; key++) {
+        if (store.stamps[key] != 0) {
+            append_with_retries(key, 0);
+        }
+    }
+}
+
 /* Overwrite at most 0.5 MB of data, with a third of the volume's size. So the
  * lives of a program together write twice that size. */
 void step_small_volume(void)
 {
     unsigned value_bytes = ONE_OF(KIB, 8 * KIB, 8 * KIB);
-    unsigned n_keys = ONE_OF(10, 60), pause_every = ONE_OF(200, OPS_MAX);
+    unsigned n_keys = ONE_OF(10, SMALL_KEYS),
+             pause_every = ONE_OF(200, OPS_MAX);
     unsigned total = p->volume_mib * MIB / 3;
-    trace("write to a small volume");
     start_compaction();
+    delete_queue();
+    trace("write to a small volume");
     value_bytes = p->volume_mib > 16 ? 8 * KIB : value_bytes; /* OPS_MAX */
     for (unsigned i = 1, bytes = 0; bytes < total; i++) {
         uint64_t stamp = new_value(value_bytes);
@@ -112,4 +178,11 @@ void step_small_volume(void)
         }
     }
     world->seen.small_volumes++;
+    if (!p->is_quota && draw(p->volume_mib > 16 ? 6 : 3) == 0) {
+        fill_with_queue();
+        if (draw(2) == 0) { /* else the next life does */
+            delete_queue();
+            append_with_retries(0, new_value(value_bytes));
+        }
+    }
 }

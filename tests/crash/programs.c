@@ -17,6 +17,7 @@
  *   - the snapshot is the last one that was created
  *   - the directory is bounded by the live data (is_bounded)
  *   - a program with little data continues on a full disk or a small volume
+ *   - data of 40% of a volume can be overwritten, and deleting always leads out
  *   - the compaction keeps up with a load, and the statistics show what waits
  *   - on a slower disk, appends are slowed but never wait for a compaction
  *   - no append waits longer than the manual allows (wait_ms_max)

@@ -163,7 +163,7 @@ static void await_jobs(wal_t *wal)
     }
 }
 
-/* A base that does not fit is abandoned while appends still have space. */
+/* A base that does not fit is abandoned while deletions still have space. */
 static void test_full_disk_manual_compaction_fails(void **state)
 {
     const char *path = temp_dir_path(&disk.dir, "manual");
@@ -182,8 +182,9 @@ static void test_full_disk_manual_compaction_fails(void **state)
     assert_int_equal(errno, ENOSPC);
     assert_int_equal(file_free_bytes(disk.dir.path, &left), 0);
     assert_true(left >= 256 * 1024);
-    assert_int_equal(append_random(&wal, 100), 0);
+    assert_int_equal(wal_append(&wal, WAL_OP_DEL, "key-0", NULL), 0);
     small_disk_relieve(&disk);
+    assert_int_equal(append_random(&wal, 100), 0);
     wal_destroy(&wal);
     temp_dir_remove_path(path);
 }
@@ -605,11 +606,11 @@ static void test_small_volume_accepts_every_append(void **state)
     }
 }
 
-/* The data are a fifth of the volume and do not compress, so their base needs
+/* The data are 40% of the volume and do not compress, so their base needs
  * more than the reserve. An append may have to wait for a slow merge. */
 static void test_volume_keeps_the_space_for_a_base(void **state)
 {
-    enum { VALUE = 8000, N_KEYS = 25 * MIB / VALUE, REFUSALS_MAX = 1000 };
+    enum { VALUE = 8000, N_KEYS = 51 * MIB / VALUE, REFUSALS_MAX = 1000 };
     char *value = value_of(VALUE), key[32];
     unsigned random = 1;
     wal_t wal;
@@ -618,7 +619,7 @@ static void test_volume_keeps_the_space_for_a_base(void **state)
         wal_set_option(NULL, WAL_OPTION_FILE_SIZE, WAL_MAX_FILE_SIZE), 0);
     assert_int_equal(wal_init(&wal, temp_dir_path(&disk.dir, "data"), 0), 0);
     assert_int_equal(wal_start_compaction(&wal, NULL, no_keys), 0);
-    for (unsigned i = 0; i < 12 * N_KEYS; i++) {
+    for (unsigned i = 0; i < 3 * N_KEYS; i++) {
         for (size_t k = 0; k < VALUE; k++) {
             random = random * 1103515245 + 12345;
             value[k] = (char)('0' + (random >> 26));
@@ -635,6 +636,92 @@ static void test_volume_keeps_the_space_for_a_base(void **state)
     temp_dir_remove_path(temp_dir_path(&disk.dir, "data"));
 }
 
+/* Without the thread, only a call of the program makes space. */
+static int append_or_compact(wal_t *wal, const wal_op_t *ops, size_t n)
+{
+    for (unsigned i = 0; wal_append_batch(wal, ops, n) != 0; i++) {
+        assert_int_equal(errno, ENOSPC);
+        if (i == (wal->compact_running ? 20 : 2)) {
+            return -1;
+        }
+        if (!wal->compact_running) {
+            assert_int_equal(wal_compact_logs(wal, NULL, no_keys, small_value),
+                             -1);
+            assert_int_equal(errno, ECANCELED); /* only the comparison */
+        }
+    }
+    return 0;
+}
+
+/* Set the keys from `first` on to random bytes, or delete them if size is 0. */
+static int change_jobs(wal_t *wal, unsigned first, unsigned n, size_t size)
+{
+    enum { OPS_MAX = 100, VALUE_MAX = 4000 };
+    static uint8_t values[OPS_MAX][VALUE_MAX];
+    static unsigned random = 1;
+    unsigned keys[OPS_MAX];
+    wal_op_t ops[OPS_MAX];
+    for (unsigned i = 0; i < n; i++) {
+        for (size_t k = 0; k < size; k++) {
+            random = random * 1103515245 + 12345;
+            values[i][k] = (uint8_t)(random >> 24);
+        }
+        keys[i] = (first + i) * 2654435761U;
+        ops[i] = (wal_op_t){size > 0 ? WAL_OP_SET : WAL_OP_DEL, &keys[i],
+                            sizeof *keys, values[i], size};
+    }
+    return append_or_compact(wal, ops, n);
+}
+
+/* The tombstone of a tiny value is nearly as large as its record. */
+static void test_small_volume_that_is_full_can_be_emptied(void **state)
+{
+    persist_stats_t stats;
+    wal_t wal;
+    (void)state;
+    for (unsigned k = 0; k < 4; k++) {
+        size_t size = k % 2 ? 4 : 4000;
+        unsigned batch = k % 2 ? 100 : 1, n = 0;
+        small_disk_leave(&disk, 8 * MIB);
+        open_data(&wal);
+        assert_false(k < 2 && wal_start_compaction(&wal, NULL, no_keys));
+        while (change_jobs(&wal, n, batch, size) == 0) {
+            n += batch;
+        }
+        assert_int_equal(wal_get_stats(&wal, &stats), 0);
+        assert_true(stats.no_space);
+        assert_in_range(stats.compressed_log_size, 2 * MIB, 3 * MIB);
+        for (unsigned i = 0; i < n; i += batch) {
+            assert_int_equal(change_jobs(&wal, i, batch, 0), 0);
+        }
+        for (unsigned i = 0; i < n / 2; i += batch) {
+            assert_int_equal(change_jobs(&wal, i, batch, size), 0);
+        }
+        assert_int_equal(wal_destroy(&wal), 0);
+        temp_dir_remove_path(temp_dir_path(&disk.dir, "data"));
+    }
+}
+
+/* A worker moves a job to another key. */
+static void test_small_volume_that_is_full_accepts_a_move(void **state)
+{
+    static const char job[30000];
+    const wal_op_t move[] = {{WAL_OP_DEL, "key-0", 5, NULL, 0},
+                             {WAL_OP_SET, "running", 7, job, sizeof job}};
+    wal_t wal;
+    (void)state;
+    small_disk_leave(&disk, 16 * MIB);
+    open_data(&wal);
+    assert_int_equal(wal_start_compaction(&wal, NULL, no_keys), 0);
+    for (unsigned i = 0; append_random(&wal, i) == 0; i++) {
+        assert_true(i < 400);
+    }
+    assert_int_equal(append_or_compact(&wal, move + 1, 1), -1);
+    assert_int_equal(append_or_compact(&wal, move, 2), 0);
+    wal_destroy(&wal);
+    temp_dir_remove_path(temp_dir_path(&disk.dir, "data"));
+}
+
 static void test_small_volume_without_compaction_is_filled(void **state)
 {
     wal_t wal;
@@ -648,7 +735,7 @@ static void test_small_volume_without_compaction_is_filled(void **state)
             wal_destroy(&wal);
             open_data(&wal);
         }
-        for (unsigned i = 0; i < 400; i++) { /* 8 MB */
+        for (unsigned i = 0; i < 300; i++) { /* 6 MB, and as much for a base */
             assert_int_equal(append_random(&wal, i), 0);
         }
         wal_destroy(&wal);
@@ -898,6 +985,8 @@ int main(void)
         reserve_test(test_reserve_is_not_taken_by_large_values),
         volume_test(test_small_volume_accepts_every_append),
         volume_test(test_volume_keeps_the_space_for_a_base),
+        volume_test(test_small_volume_that_is_full_can_be_emptied),
+        volume_test(test_small_volume_that_is_full_accepts_a_move),
         volume_test(test_small_volume_without_compaction_is_filled),
         volume_test(test_small_volume_retains_files_until_it_is_full),
         volume_test(test_small_volume_accepts_appends_during_a_call),

@@ -222,6 +222,33 @@ static void test_backup_copy_without_newest_segment_is_rejected(void **state)
     expect_refused(false);
 }
 
+/* Ask for a pass, and wait until one has begun or the polls are used up. */
+static bool begins_pass(struct wal_private *w, unsigned n_entering,
+                        unsigned n_polls)
+{
+    struct compaction *c = &w->compaction;
+    pthread_mutex_lock(&w->lock);
+    uint64_t n_begun = c->n_begun;
+    c->n_entering = n_entering;
+    for (unsigned i = 0; i < n_polls && c->n_begun == n_begun; i++) {
+        compact_wake(w);
+        (void)compact_wait(w, UINT64_MAX);
+    }
+    bool begins = c->n_begun > n_begun;
+    pthread_mutex_unlock(&w->lock);
+    return begins;
+}
+
+static void test_backup_that_waits_precedes_the_next_compaction(void **state)
+{
+    wal_t *wal = &begin(*state)->p.wal;
+    wal->compact_running = 1;
+    struct wal_private *w = wal_inside(wal);
+    assert_false(begins_pass(w, 1, 20));
+    assert_true(begins_pass(w, 0, 4000));
+    persist_destroy(&program.p);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -230,6 +257,7 @@ int main(void)
         fixture_test(test_backup_of_a_damaged_file_fails),
         fixture_test(test_backup_during_changes_is_a_point_in_time),
         fixture_test(test_backup_during_callbacks_succeeds),
+        fixture_test(test_backup_that_waits_precedes_the_next_compaction),
         fixture_test(test_backup_shorter_file_copy_is_reported_once),
         fixture_test(test_backup_file_copy_continues_after_a_newer_base),
         fixture_test(test_backup_snapshot_of_another_log_is_loaded),

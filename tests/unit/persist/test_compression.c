@@ -58,11 +58,33 @@ static void test_compression_as_default_is_read_without_the_option(void **state)
     check_replay(x, 2);
 }
 
+static void test_compression_of_a_large_value_saves_space(void **state)
+{
+    enum { LARGE = 5 * 1024 * 1024 };
+    struct fixture *x = *state;
+    char *large = calloc(1, LARGE + 1);
+    persist_stats_t stats;
+
+    assert_non_null(large);
+    memset(large, 'v', LARGE);
+    assert_int_equal(wal_set_option(NULL, WAL_OPTION_COMPRESSION, 1), 0);
+    fixture_open(x, 1);
+    assert_int_equal(wal_set_option(NULL, WAL_OPTION_COMPRESSION, 0), 0);
+    fixture_set(x, "key", large);
+    assert_int_equal(wal_get_stats(&x->wal, &stats), 0);
+    assert_in_range(stats.total_log_size, BLOCK, LARGE / 100);
+    fixture_reopen(x, 1);
+    fixture_recover(x);
+    fixture_check_op(x, 0, WAL_OP_SET, "key", large);
+    free(large);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         fixture_test(test_compression_is_off_until_it_is_set),
         fixture_test(test_compression_as_default_is_read_without_the_option),
+        fixture_test(test_compression_of_a_large_value_saves_space),
     };
     return cmocka_run_group_tests_name("compression", tests, NULL, NULL);
 }
