@@ -152,7 +152,7 @@ void raftlog_leave_free(struct raftlog *log, uint64_t bytes)
     struct sizing *z = &log->sizing;
     bool is_more = bytes > z->left_free_bytes;
 
-    z->limit.bytes = is_more ? 0 : z->limit.bytes;
+    log->sizing.limit.bytes = is_more ? 0 : z->limit.bytes;
     z->left_free_bytes = bytes;
     measure_volume(log);
     sizing_update(log);

@@ -156,6 +156,9 @@ static void test_batches_full_disk_refuses_complete_batches(void **state)
     open_log(&wal, 0);
     small_disk_leave(&small, 0);
     assert_false(try_append(&m, &wal));
+    assert_int_equal(
+        wal_append_batch(&wal, &(wal_op_t){WAL_OP_DEL, "k", 1, NULL, 0}, 1),
+        -1);
     assert_non_null(strstr(persist_errmsg(), "identity"));
     assert_false(has_new_identity());
     small_disk_relieve(&small);
