@@ -1,9 +1,10 @@
-/* The cases of test_command_cost.c for collections. A case that is too slow is
- * repeated, so most of them restore what they change. The collections are as
- * large as a read may visit without a pause, which is its worst case.
+/* The cases of test_command_cost.c for collections. At full size, these are as
+ * large as a read may visit without a pause, which is its worst case. Otherwise
+ * each name, and each number of four to seven digits, is divided by 16.
  *
  *   ;          separates commands
  *   !  ?       first word: a limit must, or may, refuse it; others must succeed
+ *   ^          first word: as ! at full size, and otherwise as ?
  *   xN         first word: send the command N times at once
  *   *N ... |   repeat these words N times; | can be omitted at the end
  *   #          in a word: the number of the repetition, from 1
@@ -42,8 +43,8 @@ static const char *const cases_of_hashes[] = {
     "DEL h; HSET h $0 1; HSETNX h $1 1", "HMSET h f $0; HSET h g $0",
     "HGET h $1; HEXISTS h $1; HSTRLEN h $1; HMGET h $1; HGET h f",
     "HINCRBY h $1 1; HINCRBYFLOAT h $1 1",
-    "HKEYS h; HVALS h; ! HGETALL h; HRANDFIELD h; ! HRANDFIELD h -1000",
-    "! HMGET h *1000 f; HSCAN h 0 MATCH x*",
+    "HKEYS h; HVALS h; ^ HGETALL h; HRANDFIELD h; ! HRANDFIELD h -1000",
+    "! HMGET h *2000 f; HSCAN h 0 MATCH x*",
     "HDEL h $1; HSET h $1 1",
     "DEL h", NULL};
 
@@ -59,8 +60,8 @@ static const char *const cases_of_lists[] = {
     "x1000 LINDEX l #0; x1000 LSET l # a; LLEN l",
     "MULTI; x1000 LMOVE l l LEFT RIGHT; x1000 RPOPLPUSH l l; EXEC",
     "LPOP l 50000; RPOP l 50000; RPUSH l *100000 b",
-    "LMPOP 16383 *16382 no# | l LEFT COUNT 50000; RPUSH l *50000 b",
-    "BLMPOP 1 16383 *16382 no# | l LEFT COUNT 50000; RPUSH l *50000 b",
+    "LMPOP 16384 *16383 no# | l LEFT COUNT 50000; RPUSH l *50000 b",
+    "BLMPOP 1 16384 *16383 no# | l LEFT COUNT 50000; RPUSH l *50000 b",
     "BLPOP *16383 no# | l 1; BRPOP *16384 no# | 0.001",
     "x50 BLMOVE l l LEFT RIGHT 1; x50 BRPOPLPUSH l l 1",
     "LREM l 100000 b; LTRIM l 100000 -1",
@@ -117,8 +118,8 @@ static const char *const cases_of_sorted_sets[] = {
     "ZUNIONSTORE t 2 z y WEIGHTS -1 2",
     "ZINTERSTORE t 2 z y; ZDIFFSTORE t 2 y z; ZRANGESTORE t z 0 30000",
     "ZPOPMIN z 20000; ZPOPMAX z 20000; ZADD z *20000 # #",
-    "ZMPOP 16383 *16382 no# | z MIN COUNT 20000; ZADD z *20000 # #",
-    "BZMPOP 1 16383 *16382 no# | z MIN COUNT 20000; ZADD z *20000 # #",
+    "ZMPOP 16384 *16383 no# | z MIN COUNT 20000; ZADD z *20000 # #",
+    "BZMPOP 1 16384 *16383 no# | z MIN COUNT 20000; ZADD z *20000 # #",
     "BZPOPMIN *16383 no# | z 1; BZPOPMAX *16383 no# | z 1",
     "ZREM z *20000 #; ZADD z *20000 # #",
     "ZREMRANGEBYRANK z 0 29999; ZREMRANGEBYSCORE z 0 80000",

@@ -1,20 +1,20 @@
-/* Every command of the table, with large arguments, on the largest values, in
- * and out of MULTI: no election, bounded processor time and memory. New
- * commands are included automatically. Those on collections also need a case in
- * collection_costs.h, which runs on large collections and large names. A small
- * write costs the same on a huge value: alone, in MULTI, in a script, with
- * ONCE.
+/* Every command of the table, with large arguments, on large values, in and out
+ * of MULTI: no election, and bounded memory. New commands are included
+ * automatically. Those on collections also need a case in collection_costs.h,
+ * which runs on large collections and large names. A small write touches as
+ * little memory in a huge value as in a small one: alone, in MULTI, in a
+ * script, with ONCE.
  *
- * Processor time is measured, not time, because the machine may be busy. The
- * host of a virtual machine can inflate that too, by 3 ms for each MiB of
- * memory that it provides for the first time. So the best of several tries
- * counts. */
+ * With the variable COMMAND_COST_FULL, the requests have their full sizes, and
+ * their processor times are printed for bench/measure/pauses.py. */
 #include <inttypes.h>
 #include <malloc.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
+#include <sys/prctl.h>
+#include <time.h>
 
 #include "tests/cluster/collection_costs.h"
 #include "tests/cluster/group.h"
@@ -27,16 +27,8 @@ enum {
     ARGS_MAX = 1 << 20,
     WORDS_MAX = 16, /* of a command in a case */
     GROWTH_MAX = 4 * 1024 * 1024,
-    CPU_MS_MAX = 2000,
-    /* A case that uses up COMMAND_WORK_MAX on large names needs 1 s, and up to
-       5 s while others share the memory bus. Without that limit, 30 s. */
-    ALL_WORK_CPU_MS_MAX = 8000,
-    LOOP_CPU_MS_MAX = 50,
-    /* A million arguments, or a large name, need up to 50 ms on an idle
-       machine, and more while other tests share its caches. This is a third of
-       the election timeout. */
-    CASE_LOOP_CPU_MS_MAX = 100,
-    N_TRIES = 10,
+    SCALED_MIN = 1000, /* smaller numbers in a case are not scaled */
+    SCALED_MAX = 9999999,
     RESIDENT_MAX = 320 * 1024 * 1024
 };
 
@@ -51,9 +43,10 @@ static const char *argv[ARGS_MAX];
 static size_t sizes[ARGS_MAX];
 static char *range_end, *large; /* the second is the first without its [ */
 static redisReply *dumped;      /* the reply to the last DUMP of a case */
-static bool is_release;
+static bool is_release, is_full;
+static unsigned divisor;       /* of large numbers and arguments */
 static char refusal[128];      /* the last error reply to a command of a case */
-static bool has_used_all_work; /* in the last try */
+static bool has_used_all_work; /* in the last case */
 
 static void observe(unsigned node, const char *command)
 {
@@ -62,8 +55,8 @@ static void observe(unsigned node, const char *command)
 
 static int setup(void **state)
 {
-    static const struct cluster_options options = {
-        .election_timeout_ms = 5000,
+    const struct cluster_options options = {
+        .election_timeout_ms = is_full ? 5000 : CLUSTER_STEADY_MS,
         .args = {"--memory-max", "64m", "--request-timeout-ms", "15000",
                  "--script-timeout-ms", "200", "--request-bytes-max", "32m",
                  NULL}};
@@ -77,6 +70,9 @@ static int setup(void **state)
     range_end[0] = '[';
     large = range_end + 1;
     memset(large, '1', VALUE_BYTES);
+    divisor = is_full ? 1 : 16;
+    /* The nodes inherit this, so that a touched byte counts as a small page. */
+    assert_int_equal(prctl(PR_SET_THP_DISABLE, !is_full, 0, 0, 0), 0);
     (void)group_start(&options);
     (void)cluster_info(&cluster, 0, "build", build, sizeof build);
     is_release = strcmp(build, "release") == 0;
@@ -108,7 +104,7 @@ static void set_args(const struct row *c, int argc, int at)
         if (is_key(c, i, argc)) {
             set_arg(i, i % 2 == 1 ? "a" : "b", 1);
         } else if (i == at) {
-            set_arg(i, large, VALUE_BYTES);
+            set_arg(i, large, VALUE_BYTES / divisor);
         } else {
             set_arg(i, "8388607", 7);
         }
@@ -155,7 +151,7 @@ static void restore_values(void)
 
 struct costs {
     uint64_t cpu_ms;
-    uint64_t loop_cpu_ms, loop_ms; /* of one iteration */
+    uint64_t loop_cpu_ms; /* of one iteration */
 };
 
 static double field_of(const redisReply *info, const char *name)
@@ -172,8 +168,7 @@ static struct costs costs_of(unsigned node)
     struct costs k = {(uint64_t)((field_of(info, "used_cpu_user") +
                                   field_of(info, "used_cpu_sys")) *
                                  1000),
-                      (uint64_t)field_of(info, "loop_cpu_us_max") / 1000,
-                      (uint64_t)field_of(info, "loop_stall_us_max") / 1000};
+                      (uint64_t)field_of(info, "loop_cpu_us_max") / 1000};
     freeReplyObject(info);
     return k;
 }
@@ -185,7 +180,7 @@ static void raise_to(uint64_t *max, uint64_t n)
 
 static void send_large(const struct row *c)
 {
-    int least = abs(c->arity), argc = 1 + N_KEYS * c->key_step;
+    int least = abs(c->arity), argc = 1 + N_KEYS / (int)divisor * c->key_step;
     static char keys[2 * N_KEYS + 1][8];
     for (int at = 1; at < least; at++) {
         if (!is_key(c, at, least)) {
@@ -211,7 +206,7 @@ static void send_multi(const struct row *c)
 {
     ask_text("MULTI");
     set_args(c, abs(c->arity), 0);
-    ask(abs(c->arity), N_REPEATED);
+    ask(abs(c->arity), N_REPEATED / divisor);
     ask_text("EXEC");
 }
 
@@ -229,11 +224,15 @@ static void send_bitop(const struct row *c)
 
 /* ---- the cases of collection_costs.h ---- */
 
-/* Builds with sanitizers are slow, and have no bound for an iteration. */
+static bool is_scaled(unsigned long n)
+{
+    return n >= SCALED_MIN && n <= SCALED_MAX;
+}
+
 static unsigned repetitions(const char *word)
 {
     unsigned n = (unsigned)strtoul(word + 1, NULL, 10);
-    return is_release || n <= N_KEYS ? n : n / 16;
+    return is_scaled(n) ? n / divisor : n;
 }
 
 static bool is_repetition(const char *word, char sign)
@@ -245,14 +244,18 @@ static void set_word(int i, const char *word, unsigned number)
 {
     static char texts[ARGS_MAX][16];
     const char *mark = strpbrk(word, "#$");
+    char *end;
+    unsigned long n = strtoul(word, &end, 10);
     assert_true(i < ARGS_MAX);
     if (strcmp(word, "@") == 0) {
         set_arg(i, dumped->str, dumped->len);
+    } else if (*end == '\0' && is_scaled(n)) {
+        set_arg(i, texts[i], (size_t)sprintf(texts[i], "%lu", n / divisor));
     } else if (mark == NULL) {
         set_arg(i, word, strlen(word));
     } else if (*mark == '$') {
         set_arg(i, mark == word ? large : range_end,
-                VALUE_BYTES - strtoul(mark + 1, NULL, 10));
+                VALUE_BYTES / divisor - strtoul(mark + 1, NULL, 10));
     } else {
         set_arg(i, texts[i],
                 (size_t)snprintf(texts[i], sizeof texts[i], "%.*s%u%s",
@@ -320,7 +323,7 @@ static bool send_text(const char *text, size_t size)
     char copy[128], *words[WORDS_MAX + 1] = {NULL}, *rest;
     unsigned n = 0;
     snprintf(copy, sizeof copy, "%.*s", (int)size, text);
-    for (char *word = strtok_r(copy, " !?", &rest); word != NULL;
+    for (char *word = strtok_r(copy, " !^?", &rest); word != NULL;
          word = strtok_r(NULL, " ", &rest)) {
         assert_true(n < WORDS_MAX);
         words[n++] = word;
@@ -342,9 +345,8 @@ static void send_case(const struct row *c)
                         strstr(refusal, "script exceeded") != NULL ||
                         strstr(refusal, "(limit memory") != NULL;
         has_used_all_work |= strstr(refusal, "visits too many") != NULL;
-        /* The smaller collections of other builds need not reach a limit. */
-        if (is_refused ? !is_limit || strchr("!?", *text) == NULL
-                       : is_release && *text == '!') {
+        if (is_refused ? !is_limit || strchr("!^?", *text) == NULL
+                       : *text == '!' || (is_full && *text == '^')) {
             cluster_fail(&cluster, "%.*s: %s", (int)size, text,
                          is_refused ? refusal : "not refused");
         }
@@ -354,14 +356,18 @@ static void send_case(const struct row *c)
 
 /* ---- measuring ---- */
 
-/* The highest of the nodes. */
-static struct costs measure(const struct row *c,
-                            void (*send)(const struct row *))
+/* At full size, print the highest processor times of the nodes. */
+static void run(const char *kind, const struct row *c,
+                void (*send)(const struct row *))
 {
-    struct costs k = {0, 0, 0};
+    struct costs k = {0, 0};
     uint64_t before[N_NODES];
     if (send != send_case) {
         restore_values();
+    }
+    if (!is_full) {
+        send(c);
+        return;
     }
     for (unsigned i = 0; i < N_NODES; i++) {
         before[i] = costs_of(i).cpu_ms;
@@ -374,43 +380,21 @@ static struct costs measure(const struct row *c,
         after = costs_of(i);
         raise_to(&k.cpu_ms, after.cpu_ms - before[i]);
         raise_to(&k.loop_cpu_ms, after.loop_cpu_ms);
-        raise_to(&k.loop_ms, after.loop_ms);
         observe(i, "CONFIG RESETSTAT");
     }
-    return k;
-}
-
-static void check(const struct row *c, void (*send)(const struct row *),
-                  struct costs *most)
-{
-    uint64_t loop_ms_max =
-        send == send_case ? CASE_LOOP_CPU_MS_MAX : LOOP_CPU_MS_MAX;
-    for (unsigned i = 0; i < N_TRIES; i++) {
-        struct costs k = measure(c, send);
-        uint64_t ms_max = has_used_all_work ? ALL_WORK_CPU_MS_MAX : CPU_MS_MAX;
-        if (is_release ? k.cpu_ms <= ms_max && k.loop_cpu_ms <= loop_ms_max
-                       : k.cpu_ms <= 10 * CPU_MS_MAX) {
-            raise_to(&most->cpu_ms, k.cpu_ms);
-            raise_to(&most->loop_cpu_ms, k.loop_cpu_ms);
-            raise_to(&most->loop_ms, k.loop_ms);
-            return;
-        }
-        print_message("%s%s: %" PRIu64 " ms, %" PRIu64 " in one iteration\n",
-                      c->name, send == send_multi ? " in MULTI" : "", k.cpu_ms,
-                      k.loop_cpu_ms);
-    }
-    cluster_fail(&cluster, "%s takes too much processor time", c->name);
+    printf("cost %s %" PRIu64 " %" PRIu64 " %s\n",
+           has_used_all_work ? "all-work" : kind, k.cpu_ms, k.loop_cpu_ms,
+           c->name);
 }
 
 static void test_command_cost_is_limited(void **state)
 {
     uint64_t term, peak = 0;
-    struct costs k = {0, 0, 0};
     redisReply *table;
     (void)state;
     client = cluster_connect(&cluster, 0);
     term = cluster_info_u64(&cluster, 0, "raft_term");
-    check(&(struct row){.name = "bitop"}, send_bitop, &k);
+    run("command", &(struct row){.name = "bitop"}, send_bitop);
     table = cluster_ask(&cluster, client, "COMMAND");
     assert_true(table->elements > 50);
     for (size_t i = 0; i < table->elements; i++) {
@@ -419,20 +403,17 @@ static void test_command_cost_is_limited(void **state)
                         (int)e[4]->integer, (int)e[5]->integer};
         /* It changes the leader, as an operator wants. */
         if (strcmp(c.name, "concordkv") != 0) {
-            check(&c, send_large, &k);
-            check(&c, send_multi, &k);
+            run("command", &c, send_large);
+            run("transaction", &c, send_multi);
         }
     }
     redisFree(client);
     for (unsigned i = 0; i < cluster.n_nodes; i++) {
-        uint64_t rss = cluster_info_u64(&cluster, i, "used_memory_peak");
-        peak = rss > peak ? rss : peak;
+        observe(i, "EXISTS a"); /* waits until the writes are applied */
+        raise_to(&peak, cluster_info_u64(&cluster, i, "used_memory_peak"));
         assert_int_equal(cluster_info_u64(&cluster, i, "raft_term"), term);
     }
-    print_message("%zu commands; processor time: %" PRIu64 " ms, %" PRIu64
-                  " in one iteration; longest iteration %" PRIu64
-                  " ms; peak %" PRIu64 " MiB\n",
-                  table->elements, k.cpu_ms, k.loop_cpu_ms, k.loop_ms,
+    print_message("%zu commands; peak %" PRIu64 " MiB\n", table->elements,
                   peak >> 20);
     assert_true(!is_release || peak <= RESIDENT_MAX);
     freeReplyObject(table);
@@ -501,13 +482,12 @@ static void start_empty(uint64_t memory_max)
 static void test_command_cost_of_collections_is_limited(void **state)
 {
     uint64_t term = cluster_info_u64(&cluster, 0, "raft_term");
-    struct costs k = {0, 0, 0};
     (void)state;
     client = cluster_connect(&cluster, 0);
     start_empty(1 << 30);
     for (const char *const *const *type = all_cases; *type != NULL; type++) {
         for (const char *const *text = *type; *text != NULL; text++) {
-            check(&(struct row){.name = *text}, send_case, &k);
+            run("case", &(struct row){.name = *text}, send_case);
         }
     }
     redisFree(client);
@@ -515,15 +495,13 @@ static void test_command_cost_of_collections_is_limited(void **state)
         assert_int_equal(cluster_info_u64(&cluster, i, "raft_term"), term);
     }
     cluster_wait_equal(&cluster, NULL);
-    print_message("processor time: %" PRIu64 " ms, %" PRIu64
-                  " in one iteration; longest iteration %" PRIu64 " ms\n",
-                  k.cpu_ms, k.loop_cpu_ms, k.loop_ms);
 }
 
 /* The last write that is admitted can exceed the limit by its own size. */
 static void test_command_cost_of_growth_is_limited(void **state)
 {
     (void)state;
+    divisor = 1;
     client = cluster_connect(&cluster, 0);
     for (const char *const *text = cases_of_growth; *text != NULL; text++) {
         start_empty(GROWTH_MAX);
@@ -542,15 +520,15 @@ static void test_command_cost_of_growth_is_limited(void **state)
 
 /* ---- small writes to huge values ---- */
 
-enum { N_SMALL_WRITES = 10, SMALL_SLACK_MS = 25 };
+enum { SMALL_SLACK_KIB = 512 };
 
 /* Database 0 has small values, and database 1 huge ones. */
 static const char *const small_and_huge[] = {
     "SELECT 0; SETRANGE b 20000 x; HSET h *200 # 1; RPUSH l *200 #; "
     "SADD s *200 #; ZADD z *200 1 #; XADD x * f v",
-    "SELECT 1; SETRANGE b 60000000 x; HSET h *200000 # 1; RPUSH l *200000 #; "
+    "SELECT 1; SETRANGE b 16000000 x; HSET h *200000 # 1; RPUSH l *200000 #; "
     "SADD s *200000 #; ZADD z *200000 1 #; x20000 XADD x * f v"};
-static const unsigned last_bits[] = {8 * 20000, 8 * 60000000};
+static const unsigned last_bits[] = {8 * 20000, 8 * 16000000};
 
 /* The commands of a case run in one transaction or script. `last` stands for a
  * bit at the end of the string. */
@@ -603,13 +581,45 @@ static void send_small(const char *commands, enum wrapping wrapping)
     }
 }
 
-/* The processor time of all nodes. */
+static FILE *open_proc(unsigned node, const char *name, const char *mode)
+{
+    char path[64];
+    FILE *file;
+
+    snprintf(path, sizeof path, "/proc/%d/%s", cluster.nodes[node].pid, name);
+    file = fopen(path, mode);
+    assert_non_null(file);
+    return file;
+}
+
+/* The memory that a node has read or written since the last call. The processor
+ * marks these pages, so work counts even if the node does not account for it.
+ */
+static uint64_t take_touched_kib(unsigned node)
+{
+    FILE *file = open_proc(node, "smaps_rollup", "r");
+    char line[128];
+    uint64_t kib = 0;
+
+    while (fgets(line, sizeof line, file) != NULL) {
+        if (strncmp(line, "Referenced:", strlen("Referenced:")) == 0) {
+            kib = strtoull(line + strlen("Referenced:"), NULL, 10);
+        }
+    }
+    assert_int_equal(fclose(file), 0);
+    file = open_proc(node, "clear_refs", "w");
+    assert_true(fputs("1", file) >= 0);
+    assert_int_equal(fclose(file), 0);
+    return kib;
+}
+
+/* The most memory that a node touches. */
 static uint64_t cost_of_small(const char *text, unsigned db,
                               enum wrapping wrapping)
 {
     const char *last = strstr(text, "last");
     char commands[128];
-    uint64_t ms = 0;
+    uint64_t kib = 0;
 
     if (last != NULL) {
         snprintf(commands, sizeof commands, "%.*s%u%s", (int)(last - text),
@@ -617,40 +627,46 @@ static uint64_t cost_of_small(const char *text, unsigned db,
     }
     expect_success(db == 0 ? "SELECT 0" : "SELECT 1");
     for (unsigned i = 0; i < cluster.n_nodes; i++) {
-        ms -= costs_of(i).cpu_ms;
+        (void)take_touched_kib(i);
     }
-    for (unsigned i = 0; i < N_SMALL_WRITES; i++) {
-        send_small(last != NULL ? commands : text, wrapping);
-    }
+    send_small(last != NULL ? commands : text, wrapping);
     for (unsigned i = 0; i < cluster.n_nodes; i++) {
         observe(i, "EXISTS a"); /* waits until the writes are applied */
-        ms += costs_of(i).cpu_ms;
+        raise_to(&kib, take_touched_kib(i));
     }
-    return ms;
+    return kib;
 }
 
-/* A snapshot can take a part of any try. */
+/* How much more memory the commands touch in the huge values. */
+static int64_t excess_kib(const char *text, enum wrapping wrapping)
+{
+    int64_t small_kib = (int64_t)cost_of_small(text, 0, wrapping);
+
+    return (int64_t)cost_of_small(text, 1, wrapping) - small_kib;
+}
+
+/* A snapshot touches all data, so try again until it has ended. */
 static void check_small(const char *text, enum wrapping wrapping)
 {
     static const char *const names[] = {"alone", "in MULTI", "in a script",
                                         "with ONCE"};
+    time_t end = time(NULL) + CLUSTER_WAIT_MS / 1000;
+    int64_t kib;
 
-    for (unsigned i = 0; i < N_TRIES; i++) {
-        uint64_t small_ms = cost_of_small(text, 0, wrapping);
-        uint64_t huge_ms = cost_of_small(text, 1, wrapping);
-        if (huge_ms <= 2 * small_ms + SMALL_SLACK_MS) {
-            return;
+    while ((kib = excess_kib(text, wrapping)) > SMALL_SLACK_KIB) {
+        if (time(NULL) > end) {
+            cluster_fail(&cluster,
+                         "%s, %s: touches %" PRId64 " KiB more in a huge value",
+                         text, names[wrapping], kib);
         }
-        print_message("%s, %s: %" PRIu64 " ms instead of %" PRIu64 "\n", text,
-                      names[wrapping], huge_ms, small_ms);
     }
-    cluster_fail(&cluster, "%s costs more on a huge value", text);
 }
 
 static void
 test_command_cost_of_small_write_is_the_same_on_a_huge_value(void **state)
 {
     (void)state;
+    divisor = 1;
     client = cluster_connect(&cluster, 0);
     start_empty(1 << 30);
     /* The first write during a snapshot copies the string. */
@@ -661,6 +677,8 @@ test_command_cost_of_small_write_is_the_same_on_a_huge_value(void **state)
     for (unsigned i = 0; i < cluster.n_nodes; i++) {
         observe(i, "CONCORDKV COMPACT"); /* so that few begin later */
     }
+    /* The count must show a command that does visit a whole value. */
+    assert_true(excess_kib("BITCOUNT b", ALONE) > SMALL_SLACK_KIB);
     for (size_t i = 0; i < sizeof small_writes / sizeof *small_writes; i++) {
         for (enum wrapping wrapping = ALONE; wrapping < N_WRAPPINGS;
              wrapping++) {
@@ -692,5 +710,11 @@ int main(void)
             test_command_cost_of_small_write_is_the_same_on_a_huge_value),
         cmocka_unit_test(test_command_cost_of_growth_is_limited),
     };
-    return cmocka_run_group_tests_name("command cost", tests, setup, teardown);
+    const struct CMUnitTest timed[] = {
+        cmocka_unit_test(test_command_cost_is_limited),
+        cmocka_unit_test(test_command_cost_of_collections_is_limited),
+    };
+    is_full = getenv("COMMAND_COST_FULL") != NULL;
+    return is_full ? cmocka_run_group_tests(timed, setup, teardown)
+                   : cmocka_run_group_tests(tests, setup, teardown);
 }
