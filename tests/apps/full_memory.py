@@ -47,6 +47,8 @@ class Case(unittest.TestCase):
 
     def fill_memory(self):
         self.node.call('SETRANGE', 'ballast', 4 << 20, 'x')
+        # Each node counts the reserve of the workers from its own data at that moment.
+        self.cluster.ctl('wait-healthy --same-hash')
         self.limit_memory('1m')
         self.flood()
 
