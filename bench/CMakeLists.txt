@@ -2,7 +2,6 @@
 # these two folders are programs of their own, so they are no libraries.
 file(APPEND ${CMAKE_BINARY_DIR}/layers.txt
      "bench/drivers util\nbench/storage persist\n")
-add_executable(raw_sync storage/raw_sync.c)
 add_executable(delay drivers/delay.c drivers/packet_queue.c)
 add_executable(bad_link drivers/bad_link.c drivers/packet_queue.c)
 add_executable(starve drivers/starve.c)
