@@ -13,7 +13,9 @@ COPY scripts/install-deps scripts/
 COPY scripts/internal/lib.sh scripts/internal/
 RUN scripts/install-deps build
 COPY . .
-RUN cmake --preset release -B /build -DBUILD_TESTING=OFF >/dev/null && \
+# The optimization of a release, without the debug information that --strip would remove.
+RUN CFLAGS=-O2 cmake --preset release -B /build -DCMAKE_BUILD_TYPE=None \
+        -DBUILD_TESTING=OFF >/dev/null && \
     cmake --build /build --target concordkv concordkv-gateway concordctl \
         concordkv-bench concordkv-dropin && \
     DESTDIR=/out cmake --install /build --prefix /usr --strip \
