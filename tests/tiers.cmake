@@ -10,9 +10,11 @@ set(tier_quick
     "^(util|raftlog|snapshot|persist|node|gateway|cli|bench)/" "^fuzz/" "^sim/scenario/"
     # Crashes of the storage, a restore and a backup; random programs of the library.
     "^crash/(raftlog|programs|states/(log|snapshot|data_dir|restore|follow))$"
+    # Random simulations, with and without a gateway.
+    "^sim/(random_first|gateway)$"
     # Real clusters.
     "^cluster/test_(commands|ctl_shell|gateway_password|kill|silent_leader)$"
-    # Parts of longer tests: the simulation, gateways, backups and restores (quick.cmake).
+    # Parts of longer tests: gateways, backups and restores (quick.cmake).
     "^quick/"
     "^tidy/(commands|docs|layers|libraft|manual|mutants|owners|quotes|tiers|version|words)$")
 set(tier_usual "^sim/" "^cluster/" "^tidy/format$")

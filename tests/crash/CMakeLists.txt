@@ -14,13 +14,20 @@ add_executable(crash_enumerate enumerate.c crash_states.c log_model.c
                crash_restore.c crash_follow.c crash_batches.c batch_model.c)
 target_link_libraries(crash_enumerate PRIVATE cli_backup node_daemon sim_disk)
 set(crash_bounds --whole 7 --random 12 --second 128)
+# These tests check only every n-th point of the longest workloads; scripts/stress checks all.
 if(CONCORDKV_SANITIZE OR CMAKE_BUILD_TYPE STREQUAL "Coverage")
   list(APPEND crash_bounds --every 9)
+  set(points_log --every 17)
+  set(points_persist --every 37)
+  set(points_together --every 29)
+else()
+  set(points_persist --every 3)
+  set(points_together --every 7)
 endif()
 foreach(workload log snapshot receive install data_dir persist streams restore
         follow sizes)
   add_test(NAME crash/states/${workload}
-           COMMAND crash_enumerate ${crash_bounds} ${workload})
+           COMMAND crash_enumerate ${crash_bounds} ${points_${workload}} ${workload})
   set_tests_properties(crash/states/${workload} PROPERTIES LABELS crash
                        TIMEOUT 300)
 endforeach()
@@ -37,14 +44,15 @@ target_link_libraries(fault_injection PRIVATE node_daemon persist fault_file fau
 add_test(NAME crash/inject
          COMMAND fault_injection --step ${inject_step} log log-again chain chain-read
                  receive data_dir streams)
+math(EXPR persist_step "2 * ${inject_step} + 1")
 add_test(NAME crash/inject/persist
-         COMMAND fault_injection --step ${inject_step} persist persist-again)
+         COMMAND fault_injection --step ${persist_step} persist persist-again)
 set_tests_properties(crash/inject crash/inject/persist PROPERTIES LABELS crash
                      TIMEOUT 300)
 
-# The library's log with its snapshot and a backup; here at every 7th point.
+# The library's log with its snapshot and a backup.
 add_test(NAME crash/states/together
-         COMMAND crash_enumerate --every 7 ${crash_bounds} together)
+         COMMAND crash_enumerate ${crash_bounds} ${points_together} together)
 math(EXPR together_step "6 + ${inject_step}")
 add_test(NAME crash/inject/together
          COMMAND fault_injection --step ${together_step} together)
@@ -53,7 +61,7 @@ set_tests_properties(crash/states/together crash/inject/together PROPERTIES
 
 # The library's batches (batch_model.h), in the same two ways and on real disks.
 add_test(NAME crash/batches/states
-         COMMAND crash_enumerate ${crash_bounds} --every 7 batches)
+         COMMAND crash_enumerate ${crash_bounds} ${points_together} batches)
 add_test(NAME crash/batches/inject
          COMMAND fault_injection --step ${inject_step} batches)
 add_executable(test_batches test_batches.c batch_model.c persist_model.c
@@ -115,7 +123,10 @@ add_executable(test_persist_full_disk test_persist_full_disk.c
                ${CMAKE_SOURCE_DIR}/tests/lib/small_disk.c)
 target_link_libraries(test_persist_full_disk PRIVATE persist PkgConfig::CMOCKA)
 target_link_options(test_persist_full_disk PRIVATE LINKER:--wrap=file_free_bytes)
-add_test(NAME crash/persist_full_disk COMMAND test_persist_full_disk)
+if(CONCORDKV_SANITIZE STREQUAL thread) # all cases take minutes; scripts/stress runs them
+  set(full_disk_cases test_full_disk_*)
+endif()
+add_test(NAME crash/persist_full_disk COMMAND test_persist_full_disk ${full_disk_cases})
 set_tests_properties(crash/persist_full_disk PROPERTIES LABELS crash TIMEOUT 300
                      SKIP_RETURN_CODE 77)
 

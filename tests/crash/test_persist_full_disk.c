@@ -962,7 +962,8 @@ static void test_full_disk_overrides_retention_of_large_values(void **state)
 #define reserve_test(f)                                                        \
     cmocka_unit_test_setup_teardown(f, reserve_setup, reserve_teardown)
 
-int main(void)
+/* Argument: a pattern for the names of the cases to run. */
+int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_full_disk_manual_compaction_fails),
@@ -997,6 +998,9 @@ int main(void)
         volume_test(test_full_disk_overrides_retention_of_large_values),
     };
     int rv;
+    if (argc > 1) {
+        cmocka_set_test_filter(argv[1]);
+    }
     small_disk_open(&disk, 24);
     rv = cmocka_run_group_tests_name("persist_full_disk", tests, NULL, NULL);
     small_disk_close(&disk);

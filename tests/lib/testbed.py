@@ -21,6 +21,7 @@ import sys
 import tempfile
 import threading
 import time
+import unittest
 from pathlib import Path
 
 import node_logs
@@ -71,7 +72,16 @@ def running(*words, **popen):
 
 def take_programs(n=2):
     """Remove the first arguments, so that unittest sees only its own; return them as paths."""
+    if os.environ.get('OMIT_QUICK_CASES'):
+        omit_cases(os.environ.get('QUICK_CASES', '').split())
     return [os.path.abspath(sys.argv.pop(1)) for _ in range(n)]
+
+
+def omit_cases(names):
+    """Keep unittest.main() from finding these cases, each given as Class.function."""
+    find = unittest.defaultTestLoader.getTestCaseNames
+    unittest.defaultTestLoader.getTestCaseNames = lambda kind: [
+        name for name in find(kind) if f'{kind.__name__}.{name}' not in names]
 
 
 def free_range(n):

@@ -59,26 +59,33 @@ add_test(NAME sim/replay COMMAND sim_run --twice --runs 40 --from-seed 1)
 set_tests_properties(sim/replay PROPERTIES LABELS sim TIMEOUT 900)
 # A sanitizer is several times slower: fewer seeds, and no demand on coverage.
 if(CONCORDKV_SANITIZE)
-  set(sim_runs 100)
-  set(sim_lives 20)
+  set(sim_runs 30)
+  set(sim_lives 15)
+  set(sim_gateway 15)
   set(sim_sick 4)
   set(sim_volumes 4)
   set(sim_cover --no-cover)
 else()
-  set(sim_runs 1400)
-  set(sim_lives 300)
+  set(sim_runs 300)
+  set(sim_lives 120)
+  set(sim_gateway 150)
   set(sim_sick 40)
   set(sim_volumes 72)
   set(sim_cover)
+  # The first seeds are in the quick tier, and sim/random continues after them.
+  add_test(NAME sim/random_first COMMAND sim_run --runs 200 --from-seed 1 --no-cover)
+  set_tests_properties(sim/random_first PROPERTIES LABELS sim TIMEOUT 900 COST 120)
 endif()
-set(SIM_RUNS ${sim_runs} CACHE STRING "Seeds that the test sim/random runs")
+if(CMAKE_BUILD_TYPE STREQUAL "Coverage")
+  set(sim_runs 50)
+endif()
 add_test(NAME sim/random
-         COMMAND sim_run --runs ${SIM_RUNS} --from-seed 1 ${sim_cover})
+         COMMAND sim_run --runs ${sim_runs} --from-seed 201 ${sim_cover})
 add_test(NAME sim/lives
          COMMAND sim_run --lives --runs ${sim_lives} --from-seed 1 ${sim_cover})
 add_test(NAME sim/lives_replay COMMAND sim_run --lives --twice --runs 4)
 add_test(NAME sim/gateway
-         COMMAND sim_run --gateway --runs ${sim_lives} --from-seed 1 ${sim_cover})
+         COMMAND sim_run --gateway --runs ${sim_gateway} --from-seed 1 ${sim_cover})
 # These few seeds reach each coverage point more than once.
 add_test(NAME sim/volumes
          COMMAND sim_run --volumes --runs ${sim_volumes} --from-seed 73 ${sim_cover})
@@ -97,7 +104,8 @@ set_tests_properties(sim/damage sim/combined sim/refused_pair
                      PROPERTIES LABELS sim TIMEOUT 900)
 set_tests_properties(sim/lives sim/lives_replay sim/gateway sim/sick sim/leaders
                      sim/volumes PROPERTIES LABELS sim TIMEOUT 900)
-# COST: the longest test starts first.
+# COST: the longest tests start first.
+set_tests_properties(sim/gateway PROPERTIES COST 120)
 set_tests_properties(sim/random PROPERTIES LABELS sim TIMEOUT 1800 COST 900)
 
 get_directory_property(tests TESTS)

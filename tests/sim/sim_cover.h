@@ -5,6 +5,7 @@
 #define TESTS_SIM_SIM_COVER_H
 
 #include <stdbool.h>
+#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 
@@ -291,9 +292,10 @@ enum sim_mode {
 extern uint64_t sim_cover_counts[SIM_COVER_N];
 
 const char *sim_cover_name(enum sim_cover_point point);
-/* Print the table, and on err the points that were missed; returns how many.
- * Each mode needs only its own points: those named life_, gateway_, volumes_,
- * sick_, leaders_ or damage_, or else the others. */
-unsigned sim_cover_report(enum sim_mode mode, FILE *out, FILE *err);
+/* Whether no point was missed. Each mode needs only its own points: those named
+ * life_, gateway_, volumes_, sick_, leaders_ or damage_, or else the others. */
+bool sim_cover_is_complete(enum sim_mode mode);
+/* Print the table, and on err the points that were missed. */
+void sim_cover_report(enum sim_mode mode, FILE *out, FILE *err);
 
 #endif

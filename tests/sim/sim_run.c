@@ -30,6 +30,8 @@ static const char *const mode_flags[] = {
     [SIM_OVERLOAD] = "--overload"};
 
 enum { N_MODES = sizeof mode_flags / sizeof mode_flags[0] };
+/* While a coverage point is missing, --runs N runs up to this many times N. */
+enum { RUNS_FACTOR_MAX = 4 };
 
 /* For the crash handler. */
 static volatile uint64_t running_seed;
@@ -66,7 +68,8 @@ static int usage(FILE *out, int code)
           "  --trace       print every event of the run\n"
           "  --history F   write operations and results as JSON lines\n"
           "  --keep-going  continue after a failure\n"
-          "  --no-cover    do not require every coverage point\n"
+          "  --no-cover    do not require every coverage point; otherwise, up\n"
+          "                to 4 N seeds run until each was reached\n"
           "  --twice       run each seed twice and compare every byte\n"
           "--gateway, --sick, --damage and --overload combine, as do --lives "
           "and --sick.\n",
@@ -249,6 +252,12 @@ static bool run_seed(uint64_t seed, const struct arguments *a,
     return fine;
 }
 
+static bool lacks_cover(const struct arguments *a)
+{
+    return !a->one_seed && !a->twice && !a->no_cover &&
+           !sim_cover_is_complete(sim_plan_mode(a->modes));
+}
+
 int main(int argc, char **argv)
 {
     struct arguments a = {0};
@@ -268,7 +277,8 @@ int main(int argc, char **argv)
     signal(SIGSEGV, on_crash);
     signal(SIGFPE, on_crash);
     n = a.one_seed ? 1 : a.n_runs;
-    for (uint64_t i = 0; i < n; i++) {
+    for (uint64_t i = 0; i < n || (i / RUNS_FACTOR_MAX < n && lacks_cover(&a));
+         i++) {
         bool fine = a.twice ? same_twice(a.seed + i, a.modes, &totals)
                             : run_seed(a.seed + i, &a, &totals);
         if (!fine) {
@@ -284,9 +294,8 @@ int main(int argc, char **argv)
     }
     print_totals(&totals, started);
     if (!a.one_seed && !a.twice) {
-        unsigned n_missed = sim_cover_report(sim_plan_mode(a.modes), stdout,
-                                             a.no_cover ? stdout : stderr);
-        n_failed += n_missed > 0 && !a.no_cover;
+        sim_cover_report(sim_plan_mode(a.modes), stdout,
+                         a.no_cover ? stdout : stderr);
     }
-    return n_failed > 0;
+    return n_failed > 0 || lacks_cover(&a);
 }
