@@ -150,9 +150,9 @@ function(node_test name)
   if(name MATCHES "^(cluster|quick)/" AND NOT name MATCHES "lives|members")
     list(APPEND variables CONCORDKV_BOOTSTRAP_WAIT_MS=0)
   endif()
-  # They start rclone hundreds of times, which is faster with one thread.
+  # They start rclone hundreds of times, which is faster with one thread and no collector.
   if(name MATCHES "backup")
-    list(APPEND variables GOMAXPROCS=1 GOGC=400)
+    list(APPEND variables GOMAXPROCS=1 GOGC=off)
   endif()
   if(NOT test_DISK)
     set(memory --memory)
@@ -252,7 +252,7 @@ node_test(releases/names ${CMAKE_CURRENT_SOURCE_DIR}/releases/test_names.py
           ${CMAKE_BINARY_DIR} $<TARGET_FILE:concordkv-bench>
           $<TARGET_FILE:concordkv-check>)
 
-set_tests_properties(releases/data cluster/test_command_cost PROPERTIES COST 800)
+set_tests_properties(releases/data PROPERTIES COST 800)
 set_tests_properties(releases/data PROPERTIES TIMEOUT 1200) # it grows with each release
 
 # It runs in the machine of scripts/machine-check.
