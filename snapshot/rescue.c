@@ -2,8 +2,10 @@
  *
  * The index says where each block is, so a damaged block costs only itself.
  * Without header, index or footer, the blocks are found one after the other,
- * and LZ4's checksums show which are intact. That ends at the first block whose
- * size is unknown: a search beyond it could take a value for a block. */
+ * and LZ4's checksums show which are intact. After a block whose size is
+ * unknown, only the index can show the next one: a search could take a value
+ * for a block. Without the header, the checksum of the index cannot be tested,
+ * so its sizes must add up instead. */
 #include "snapshot/rescue.h"
 
 #include "util/file.h"
@@ -16,7 +18,11 @@ enum {
     LZ4_HEAD_SIZE = 4 + 2 + 8 + 1,
     LZ4_RAW_SIZE_OFFSET = 6,
     LZ4_LENGTH_MASK = 0x7fffffff,
-    LZ4_CHECKSUM_SIZE = 4
+    LZ4_CHECKSUM_SIZE = 4,
+    BODY_OFFSET = SNAPSHOT_SKIP_SIZE + SNAPSHOT_ENVELOPE_HEAD,
+    ENVELOPE_TAIL_SIZE = SNAPSHOT_ENVELOPE_SIZE - SNAPSHOT_ENVELOPE_HEAD,
+    /* In an entry of the index: the size of its key, which ends the entry. */
+    ENTRY_KEY_SIZE_OFFSET = 21
 };
 
 struct walk {
@@ -56,7 +62,7 @@ static int read_by_index(struct snapshot_reader *reader, snapshot_rescue_cb cb,
 /* Returns UINT32_MAX if the number cannot be read. */
 static uint32_t number_at(const struct walk *w, uint64_t offset)
 {
-    uint8_t data[4];
+    uint8_t data[4] = {0};
     struct byte_reader r = byte_reader(data, sizeof data);
     size_t n = 0;
     int rv = file_read_at(w->file, data, sizeof data, offset, &n);
@@ -119,8 +125,57 @@ static int read_block(struct walk *w, uint64_t offset, size_t size,
     return rv;
 }
 
+static uint64_t next_entry(const struct walk *w, uint64_t entry)
+{
+    uint64_t at = entry + ENTRY_KEY_SIZE_OFFSET;
+
+    return at + 2 + (number_at(w, at) & 0xffff);
+}
+
+/* Read the blocks that, by the index, begin after an offset. */
+static int read_blocks_after(struct walk *w, uint64_t after)
+{
+    uint64_t size = 0, sum = 0, entry;
+    int rv = file_size(w->file, &size);
+
+    if (rv != 0 || size < SNAPSHOT_FOOTER_SIZE + ENVELOPE_TAIL_SIZE) {
+        return rv;
+    }
+    uint64_t footer = size - SNAPSHOT_FOOTER_SIZE;
+    uint64_t end = footer - ENVELOPE_TAIL_SIZE;
+    uint64_t index = number_at(w, footer + BODY_OFFSET) |
+                     (uint64_t)number_at(w, footer + BODY_OFFSET + 4) << 32;
+
+    if (index >= end || end - index > SNAPSHOT_INDEX_MAX ||
+        number_at(w, index) != INDEX_MAGIC) {
+        return 0;
+    }
+    for (entry = index + BODY_OFFSET; entry < end;
+         entry = next_entry(w, entry)) {
+        sum += number_at(w, entry);
+    }
+    if (entry != end || sum > index || index - sum > SNAPSHOT_HEADER_MAX) {
+        return 0;
+    }
+    uint64_t offset = index - sum;
+
+    for (entry = index + BODY_OFFSET; rv == 0 && entry < end;
+         entry = next_entry(w, entry)) {
+        size_t stored = number_at(w, entry), raw = number_at(w, entry + 4);
+
+        if (offset > after) {
+            rv = measure_block(w, offset, raw) == stored && stored > 0
+                     ? read_block(w, offset, stored, raw)
+                     : w->cb(w->ctx, NULL);
+        }
+        offset += stored;
+    }
+    return rv;
+}
+
 static int read_blocks(struct walk *w)
 {
+    uint64_t last_read = 0;
     int rv = 0;
 
     for (uint64_t offset = first_block(w);
@@ -129,9 +184,11 @@ static int read_blocks(struct walk *w)
         size_t size = measure_block(w, offset, raw_size);
 
         if (size == 0) {
-            return w->cb(w->ctx, NULL);
+            rv = w->cb(w->ctx, NULL);
+            return rv == 0 ? read_blocks_after(w, last_read) : rv;
         }
         rv = read_block(w, offset, size, raw_size);
+        last_read = offset;
         offset += size;
     }
     return rv;

@@ -129,10 +129,24 @@ static void test_rescue_cut_file_keeps_the_earlier_blocks(void **state)
     expect_results(results, sizeof results / sizeof *results, true);
 }
 
+static void test_rescue_lost_header_and_block_cost_only_that_block(void **state)
+{
+    uint8_t saved[200]; /* the header, and the start of the first block */
+
+    (void)state;
+    memcpy(saved, intact, sizeof saved);
+    memset(intact, 0, sizeof saved);
+    const char *found = rescue(size);
+    memcpy(intact, saved, sizeof saved);
+    assert_string_equal(found, "-cdef");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_rescue_changed_byte_costs_at_most_its_block),
+        cmocka_unit_test(
+            test_rescue_lost_header_and_block_cost_only_that_block),
         cmocka_unit_test(test_rescue_cut_file_keeps_the_earlier_blocks),
     };
     return cmocka_run_group_tests(tests, setup, teardown);
