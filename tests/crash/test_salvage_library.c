@@ -286,6 +286,24 @@ static void test_salvage_partial_costs_only_the_damaged_keys(void **state)
     }
 }
 
+/* The library's advice after an interruption lacks the option. */
+static void test_salvage_partial_is_continued_without_its_option(void **state)
+{
+    struct fixture *x = *state;
+    char *args[] = {x->path}, rounds[] = "................";
+    struct invocation in = {.args = args, .n_args = 1, .options.partial = true};
+    create_with_blocks(x);
+    spoil(x, "snapshots/delta-*", "\na\n2", CHANGE);
+    fault_file_arm(FAULT_RENAME, 4, ERR_NOSPACE, FAULT_CRASH);
+    assert_int_equal(verb_salvage(&in), EXIT_CODE_REFUSED);
+    assert_true(fault_file_disarm());
+    assert_int_equal(salvage(x, false), 0);
+    fixture_open(x, 1);
+    assert_int_equal(wal_recover(&x->wal, rounds, note_round), 0);
+    wal_destroy(&x->wal);
+    assert_string_equal(rounds, "111111112.232121");
+}
+
 static void test_salvage_interrupted_continues(void **state)
 {
     unsigned long n = 0;
@@ -335,6 +353,7 @@ int main(void)
         fixture_test(test_salvage_intact_open_or_hopeless_changes_nothing),
         fixture_test(test_salvage_of_only_base_and_deltas_succeeds),
         fixture_test(test_salvage_partial_costs_only_the_damaged_keys),
+        fixture_test(test_salvage_partial_is_continued_without_its_option),
         fixture_test(test_salvage_interrupted_continues),
         fixture_test(test_salvage_value_above_a_nodes_limit_is_kept),
     };

@@ -5,7 +5,8 @@
  *
  *   1. load the state; a refusal here has changed nothing
  *   2. create the folder IDENTITY_SALVAGE_FOLDER; unless the node was alone,
- *      write the position of the state to the file KEPT there
+ *      write the position of the state to the file KEPT there; with --partial,
+ *      create the file PARTIAL
  *   3. move the node's files to the folder, and create the file MOVED
  *   4. write the files of the new node
  *   5. rename the folder to damaged-N
@@ -133,6 +134,15 @@ static int write_kept(const struct job *j, struct err_info *info)
     return failed(j, rv == 0 ? file_replace(path, text, size) : rv, info);
 }
 
+/* The repetition of an interrupted salvage keeps as much as that did. */
+static int mark_partial(const struct job *j, struct err_info *info)
+{
+    char path[FILE_PATH_MAX];
+    int rv = file_make_dir_durable(j->folder);
+    (void)file_path(path, j->folder, "PARTIAL");
+    return failed(j, rv == 0 ? file_replace(path, "", 0) : rv, info);
+}
+
 static bool matches_kept(const struct job *j)
 {
     char path[FILE_PATH_MAX], text[KEPT_BYTES_MAX];
@@ -169,6 +179,7 @@ static int write_node(struct job *j, struct err_info *info)
 static int replace_node(struct job *j, struct err_info *info)
 {
     int rv = j->salvage.is_alone ? 0 : write_kept(j, info);
+    rv = rv == 0 && j->request.is_partial ? mark_partial(j, info) : rv;
     rv = rv == 0 && !salvage_has(j->folder, "MOVED") ? move_old_files(j, info)
                                                      : rv;
     rv = rv == 0 ? write_node(j, info) : rv;
@@ -189,6 +200,7 @@ static int resume(struct job *j, struct err_info *info)
     int rv = salvage_has(j->folder, "MOVED") ? 0 : move_old_files(j, info);
     j->request.dirs[0] = j->folder;
     j->request.is_confirmed |= has_kept;
+    j->request.is_partial |= salvage_has(j->folder, "PARTIAL");
     rv = rv == 0 ? salvage_load(&j->request, &j->salvage, info) : rv;
     if (has_kept && (rv == 0 || rv == ERR_CORRUPT) && !matches_kept(j)) {
         return err_set(info, ERR_CLUSTER,
