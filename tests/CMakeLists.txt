@@ -150,9 +150,9 @@ function(node_test name)
   if(name MATCHES "^(cluster|quick)/" AND NOT name MATCHES "lives|members")
     list(APPEND variables CONCORDKV_BOOTSTRAP_WAIT_MS=0)
   endif()
-  # They start rclone hundreds of times, which is faster with one thread and no collector.
+  # They start rclone hundreds of times, which is faster with one thread.
   if(name MATCHES "backup")
-    list(APPEND variables GOMAXPROCS=1 GOGC=off)
+    list(APPEND variables GOMAXPROCS=1 GOGC=400)
   endif()
   if(NOT test_DISK)
     set(memory --memory)
