@@ -178,10 +178,11 @@ static int copy_all(struct backup *b)
                  : rv;
     rv = rv == 0 ? open_streams(b) : rv;
     rv = rv == 0 ? copy_chain(b, WAL_STREAMS, &b->streams) : rv;
-    rv = rv == 0
-             ? open_sources(b, b->w->snapshot_dir, chain->files, chain->n_files)
-             : rv;
-    rv = rv == 0 ? copy_chain(b, "snapshots", chain) : rv;
+    if (rv == 0) {
+        rv = open_sources(b, b->w->snapshot_dir, chain->files, chain->n_files);
+        rv = rv == 0 ? copy_chain(b, "snapshots", chain) : rv;
+        rv = compact_check_damage(b->w, rv, b->info);
+    }
     close_sources(b);
     rv = rv == 0 ? copy_log(b) : rv;
     rv = rv == 0 ? identity_read(b->w->dir, &b->identity, b->info) : rv;

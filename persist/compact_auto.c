@@ -158,7 +158,7 @@ static bool is_demanded(struct wal_private *w, uint64_t n_entries)
 
     return log.no_space || compact_space_lacks_file(w) ||
            w->compaction.n_refused > 0 ||
-           (int64_t)raftlog_frame_bytes(w->log, e->covered_seq + 1) >=
+           (int64_t)raftlog_plain_bytes(w->log, e->covered_seq + 1) >=
                w->compaction.plan.spare_bytes ||
            (log.n_segments > 1 && compact_space_is_tight(w)) ||
            (limit > 0 && wal_log_bytes(w) >= limit) ||

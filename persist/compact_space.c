@@ -2,7 +2,8 @@
  *
  * Only a new base drops dead data, and it is written next to the old chain. So
  * an append that sets a key must leave the space for a base, counted as if the
- * log had become deltas. A deletion is never refused for that: it makes the
+ * log had become deltas. Those are sorted by key, so they may not compress as
+ * the log did. A deletion is never refused for that: it makes the
  * base smaller. The files of the log leave the same space.
  *
  * Another program can take that space. dir/reserve is a file of zeroes that is
@@ -137,8 +138,8 @@ void compact_space_plan(struct wal_private *w)
     uint64_t n_records = raftlog_last_index(w->log) - e->covered_seq +
                          e->n_older_extra + e->n_recent_extra;
     uint64_t files = w->counters.chain_bytes +
-                     raftlog_frame_bytes(w->log, e->covered_seq + 1) +
-                     raftlog_pending_bytes(w->log) + n_records * RECORD_BYTES;
+                     raftlog_plain_bytes(w->log, e->covered_seq + 1) +
+                     log.unframed_bytes + n_records * RECORD_BYTES;
     uint64_t base = compact_space_most(files, live);
 
     p->free_bytes = free_bytes(w) + w->compaction.reserve_bytes;
@@ -387,7 +388,7 @@ int compact_space_take(struct wal_private *w, uint64_t bytes,
     return err_set(info, ERR_NOSPACE,
                    "cannot compact %s: it needs %" PRIu64
                    " bytes on the device; free some",
-                   w->dir, bytes);
+                   w->dir, bytes + MARGIN_BYTES);
 }
 
 static void resize(struct wal_private *w, uint64_t from, uint64_t to)

@@ -78,9 +78,8 @@ void wal_add_remedy(const char *dir, struct err_info *info)
 
 void wal_add_rescue(const char *dir, struct err_info *info)
 {
-    err_add(info,
-            "; append the store in memory to a log in a new directory, or "
-            "else restore a backup or run `concordctl salvage ");
+    err_add(info, "; append the store in memory to a log on another volume, or "
+                  "else restore a backup or run `concordctl salvage ");
     err_add(info, dir);
     err_add(info, "`");
 }

@@ -299,7 +299,8 @@ struct raftlog_usage {
     uint64_t used_bytes; /* of these: the segments */
     uint64_t job_bytes;  /* of these: being created, moved or deleted */
     uint64_t segment_bytes, segment_bytes_min, segment_bytes_max;
-    uint64_t limit_bytes; /* the most that all files may take */
+    uint64_t limit_bytes;    /* the most that all files may take */
+    uint64_t unframed_bytes; /* appended, and not yet in raftlog_frame_bytes */
     uint64_t n_segments;
     uint64_t n_refusals; /* as in raftlog_stats */
     bool is_full;        /* no segment could be created */

@@ -173,6 +173,7 @@ struct raftlog_usage raftlog_usage(const struct raftlog *log)
         .segment_bytes_min = log->options.segment_bytes_min,
         .segment_bytes_max = log->options.segment_bytes,
         .limit_bytes = log->sizing.limit.bytes,
+        .unframed_bytes = log->commit.unframed_bytes,
         .n_segments = log->n_segments,
         .n_refusals = log->stats.n_refusals,
         .is_full = log->no_space,

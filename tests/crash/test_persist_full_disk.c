@@ -702,6 +702,52 @@ static void test_small_volume_that_is_full_can_be_emptied(void **state)
     }
 }
 
+/* Each batch stores one message under keys that are far apart. So the log
+ * compresses well, and a delta does not. */
+static void test_small_volume_with_compression_can_be_emptied(void **state)
+{
+    enum { N_COPIES = 50, N_BATCHES_MAX = 2000 };
+    static uint8_t message[4000];
+    uint8_t keys[N_COPIES][3];
+    wal_op_t ops[N_COPIES];
+    unsigned n = 0, random = 1;
+    wal_t wal;
+    (void)state;
+    small_disk_leave(&disk, 16 * MIB);
+    open_data(&wal);
+    assert_int_equal(wal_set_option(&wal, WAL_OPTION_COMPRESSION, 1), 0);
+    for (bool deletes = false; !deletes || n > 0;) {
+        unsigned batch = deletes ? --n : n;
+        assert_true(n < N_BATCHES_MAX);
+        for (size_t k = 0; k < sizeof message; k++) {
+            random = random * 1103515245 + 12345;
+            message[k] = (uint8_t)(random >> 24);
+        }
+        for (unsigned i = 0; i < N_COPIES; i++) {
+            keys[i][0] = (uint8_t)i;
+            keys[i][1] = (uint8_t)(batch >> 8);
+            keys[i][2] = (uint8_t)batch;
+            ops[i] =
+                (wal_op_t){deletes ? WAL_OP_DEL : WAL_OP_SET, keys[i],
+                           sizeof *keys, message, deletes ? 0 : sizeof message};
+        }
+        if (deletes) {
+            assert_int_equal(append_or_compact(&wal, ops, N_COPIES), 0);
+        } else if (wal_append_batch(&wal, ops, N_COPIES) == 0) {
+            n++;
+        } else {
+            assert_int_equal(errno, ENOSPC);
+            assert_true(n > 20);
+            deletes = true;
+        }
+    }
+    for (unsigned i = 0; i < 1000; i += 100) {
+        assert_int_equal(change_jobs(&wal, i, 100, sizeof message), 0);
+    }
+    assert_int_equal(wal_destroy(&wal), 0);
+    temp_dir_remove_path(temp_dir_path(&disk.dir, "data"));
+}
+
 /* A worker moves a job to another key. */
 static void test_small_volume_that_is_full_accepts_a_move(void **state)
 {
@@ -987,6 +1033,7 @@ int main(int argc, char **argv)
         volume_test(test_small_volume_accepts_every_append),
         volume_test(test_volume_keeps_the_space_for_a_base),
         volume_test(test_small_volume_that_is_full_can_be_emptied),
+        volume_test(test_small_volume_with_compression_can_be_emptied),
         volume_test(test_small_volume_that_is_full_accepts_a_move),
         volume_test(test_small_volume_without_compaction_is_filled),
         volume_test(test_small_volume_retains_files_until_it_is_full),

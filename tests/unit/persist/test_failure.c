@@ -113,6 +113,18 @@ static void test_failure_damage_in_a_comparison_ends_the_handle(void **state)
     expect_ended(x, EBADMSG, "append the store in memory");
 }
 
+static void test_failure_damage_in_a_backup_ends_the_handle(void **state)
+{
+    struct fixture *x = *state;
+    char base[FILE_PATH_MAX];
+
+    open_with_chain(x, 1, base);
+    change_a_block(base);
+    expect_error(wal_backup(&x->wal, temp_dir_path(&x->dir, "first")), EBADMSG,
+                 "append the store in memory");
+    expect_ended(x, EBADMSG, "append the store in memory");
+}
+
 static void test_failure_of_one_read_in_a_merge_is_survived(void **state)
 {
     char base[FILE_PATH_MAX];
@@ -145,6 +157,7 @@ int main(void)
         fixture_test(test_failure_damage_in_a_merge_ends_the_handle),
         fixture_test(test_failure_deleted_base_ends_the_handle),
         fixture_test(test_failure_damage_in_a_comparison_ends_the_handle),
+        fixture_test(test_failure_damage_in_a_backup_ends_the_handle),
         fixture_test(test_failure_of_one_read_in_a_merge_is_survived),
         fixture_test(test_failure_of_a_write_without_space_is_reported),
     };
