@@ -167,6 +167,7 @@ static void test_backup_during_callbacks_succeeds(void **state)
 static void copy_log_first(struct fixture *x, void (*later)(struct program *))
 {
     struct program *g = begin(x);
+    program_ok(wal_force_sync(&g->p.wal));
     shell(x, "mkdir -p copy/log && cp data/log/*.seg copy/log");
     program_change(g, WAL_OP_SET, 100, 110);
     g->hook = later;
