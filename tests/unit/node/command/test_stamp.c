@@ -6,6 +6,7 @@
 
 #include <cmocka.h>
 
+#include "node/command/notify.h"
 #include "node/command/proposal.h"
 #include "node/resp/resp.h"
 #include "tests/lib/golden.h"
@@ -15,12 +16,14 @@
 static struct store *store;
 static uint64_t now_ms;
 static uint8_t level; /* of the entries */
+static const struct command_events *events;
 
 static int set_up(void **state)
 {
     (void)state;
     now_ms = 1000;
     level = LEVEL_4;
+    events = NULL;
     return store_new(&store);
 }
 
@@ -34,7 +37,8 @@ static int tear_down(void **state)
 /* Encode, decode and apply a proposal, whose reply must begin like this. */
 static void apply(struct proposal p, const char *expected)
 {
-    struct command_env env = {.store = store, .now_ms = now_ms};
+    struct command_env env = {
+        .store = store, .now_ms = now_ms, .events = events};
     struct buffer reply = {0};
     struct proposal decoded;
     uint32_t size;
@@ -236,6 +240,57 @@ static void test_stamp_slot_and_sequence_are_hashed_at_level_5(void **state)
     }
 }
 
+/* command_events.publish */
+static uint64_t count_receivers(void *ctx, struct bytes channel,
+                                struct bytes message, bool is_sharded)
+{
+    (void)ctx;
+    (void)channel;
+    (void)message;
+    (void)is_sharded;
+    return 12;
+}
+
+static void assert_kept(uint16_t slot, const char *expected)
+{
+    struct bytes reply;
+    uint64_t sequence;
+
+    assert_true(stamp_find(store, 7, slot, &sequence, &reply));
+    assert_true(bytes_is(reply, expected));
+}
+
+/* Other nodes have other receivers, but must store the same reply. */
+static void test_stamp_receivers_of_publish_are_not_stored(void **state)
+{
+    static const struct command_events node = {.publish = count_receivers};
+    struct bytes publish[] = {bytes_of("PUBLISH"), bytes_of("c"),
+                              bytes_of("m")};
+    const struct bytes incr[] = {bytes_of("INCR"), bytes_of("k")};
+    struct buffer list = {0};
+
+    (void)state;
+    events = &node;
+    open_as(7, "app", "+OK");
+    apply((struct proposal){.kind = PROPOSAL_COMMAND,
+                            .stamp = {7, 1, 1, 0, 0},
+                            .code = COMMAND_CODE_PUBLISH,
+                            .argc = 3,
+                            .argv = publish},
+          ":12\r\n");
+    assert_kept(0, ":0\r\n");
+
+    transaction_put_command(&list, command_find(publish[0]), 3, publish);
+    transaction_put_command(&list, command_find(incr[0]), 2, incr);
+    apply((struct proposal){.kind = PROPOSAL_TRANSACTION,
+                            .stamp = {7, 2, 1, 1, 0},
+                            .transaction = {.n_commands = 2,
+                                            .commands = buffer_bytes(&list)}},
+          "*2\r\n:12\r\n:1\r\n");
+    assert_kept(1, "*2\r\n:0\r\n:1\r\n");
+    buffer_close(&list);
+}
+
 /* ---- golden files ---- */
 
 /* Compare the entry with its file, and apply it. */
@@ -317,6 +372,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(test_stamp_reply_is_hashed_only_below_level_5),
         TEST(test_stamp_slot_and_sequence_are_hashed_at_level_5),
+        TEST(test_stamp_receivers_of_publish_are_not_stored),
         TEST(test_stamp_of_an_old_epoch_is_rejected),
         TEST(test_stamp_undeclared_lasts_as_long_as_its_reply),
         TEST(test_stamp_session_of_a_dead_gateway_expires),
