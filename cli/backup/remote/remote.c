@@ -170,6 +170,9 @@ static int become_rclone(const char *remote, const char *const *args,
     (void)setenv("RCLONE_CONTIMEOUT", "10s", 0);
     (void)setenv("RCLONE_TIMEOUT", "1m", 0);
     (void)setenv("RCLONE_LOW_LEVEL_RETRIES", "3", 0);
+    /* Else its terminal library fills a table that only `rclone ncdu` uses.
+     * That takes over half of the processor time of a short run. */
+    (void)setenv("TCELL_MINIMIZE", "1", 0);
     execvp(args[0], (char *const *)args);
     return verb_fail(CANNOT_EXECUTE,
                      "cannot run rclone: %s; install the package rclone",
