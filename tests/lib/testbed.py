@@ -128,10 +128,10 @@ def read_item(stream):
         return kind, int(text) * (2 if kind == '%' else 1)
     if kind not in '$=':
         return kind, text
-    data = stream.read(int(text) + 2)
-    if data[int(text):] != b'\r\n':
+    data = stream.read(int(text))
+    if stream.read(2) != b'\r\n':
         raise ConnectionResetError('closed by the node')
-    return kind, data[:-2]
+    return kind, data
 
 
 def info_fields(text):

@@ -35,26 +35,41 @@ def read_value(client, kind, key):
             'zset': lambda: client('ZRANGE', key, 0, -1, 'WITHSCORES')}[kind]()
 
 
-def describe(client, key, is_exported=False):
-    """Type, expiry and value; of a long value, its size and hash."""
-    kind = client('TYPE', key)
-    value = read_value(client, kind, key)
+def ask_each(client, command, keys):
+    """The replies of a command for each key, in one round trip."""
+    client.send(*([command, key] for key in keys))
+    replies = [client.receive() for _ in keys]
+    for reply in replies:
+        if isinstance(reply, Exception):
+            raise reply
+    return replies
+
+
+def describe_value(kind, value, is_exported):
+    """Of a long value, its size and hash."""
     data = value if kind == 'string' else repr(value).encode()
     if kind == 'stream':  # release 0.3 did not show this field
         data = re.sub(rb"b'active-time', -?\d+, ", b'', data)
     if is_exported and kind == 'stream':  # an export lacks the idle times of consumers
         data = re.sub(rb"b'seen-time', \d+", b'', data)
-    text = (repr(value) if len(data) <= TEXT_MAX else
+    return (repr(value) if len(data) <= TEXT_MAX else
             f'{len(data)} {hashlib.sha256(data).hexdigest()[:32]}')
-    return f'{kind} {client("PEXPIRETIME", key)} {text}'
+
+
+def describe(client, keys, prefix='', is_exported=False):
+    """Type, expiry and value of each key, by its name after the prefix."""
+    return {f'{prefix}{key!r}':
+            f'{kind} {expiry} {describe_value(kind, read_value(client, kind, key), is_exported)}'
+            for key, kind, expiry in zip(keys, ask_each(client, 'TYPE', keys),
+                                         ask_each(client, 'PEXPIRETIME', keys))}
 
 
 def read_exported(client, pattern):
-    return {repr(key): describe(client, key, is_exported=True) for key in client('KEYS', pattern)}
+    return describe(client, client('KEYS', pattern), is_exported=True)
 
 
 def read_soon(client):
-    return {repr(key): describe(client, key) for key in client('KEYS', f'{SOON}*')}
+    return describe(client, client('KEYS', f'{SOON}*'))
 
 
 def read_move(client):
@@ -66,10 +81,10 @@ def read(client, scripts):
     keys, revisions = {}, {}
     for db in [int(name[2:]) for name in client.info() if name[:2] == 'db']:
         client('SELECT', db)
-        for key in client('KEYS', '*'):
-            if not key.startswith(SOON.encode()):
-                keys[f'{db} {key!r}'] = describe(client, key)
-                revisions[f'{db} {key!r}'] = client('REVISION', key)
+        lasting = [key for key in client('KEYS', '*') if not key.startswith(SOON.encode())]
+        found = describe(client, lasting, f'{db} ')
+        keys |= found
+        revisions.update(zip(found, ask_each(client, 'REVISION', lasting), strict=True))
     client('SELECT', 0)
     return {
         'keys': keys, 'revisions': revisions,
