@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """Run backups through random lives, and compare each restore with a model; see README.md."""
 import argparse
 import collections

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """Tour and load (README.md) with redis-py 4.3 (Debian 12) or later. RESP3 needs
 redis-py 5.0."""
 import argparse

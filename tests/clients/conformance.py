@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """Compares the replies of a cluster with those of Redis.
 
   conformance.py list                        print docs/COMMANDS.md

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """Sends the commands of two programs that Debian lacks, through a killed and a frozen
 leader: the Redis adapter 8.3 of socket.io, and the metadata engine of JuiceFS 1.3.
 

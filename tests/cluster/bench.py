@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """concordkv-bench kills the leader of a new cluster under load, counts the
 requests, and finds the history valid; with --retry once or a gateway also exact.
 Argument: the program."""

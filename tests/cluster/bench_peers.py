@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """A turn of `run.py peers` counts only requests that took effect, and one of `peer-faults`
 counts each failed and lost write.
 Arguments: concordctl, concordkv, redis_rates."""

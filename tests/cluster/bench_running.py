@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """concordkv-bench measures a running cluster with TLS and a password: it reports
 each change of leader, leaves no key, and fails if requests are refused.
 Argument: the program."""

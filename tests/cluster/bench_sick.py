@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """The faults of a sick node do what the manual says, in the chosen direction, and end with their
 repair. Datagrams to and from node 1 show that. Only lower bounds of times are checked.
 Argument: concordkv-bench."""

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """concordkv-bench causes lag and damage, and reports what the server logs of the nodes say.
 Argument: the program."""
 import json

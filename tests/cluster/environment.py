@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """One node in an unusual environment: unread or closed descriptors, signals, a
 low limit of open files, a mistyped variable. Argument: concordkv."""
 import contextlib

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """--listen-http of a real cluster, for Prometheus, probes and hostile clients,
 and the files of monitoring/. Argument: concordkv."""
 import contextlib

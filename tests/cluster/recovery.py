@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """Backups, members and data directories when something goes wrong, and the memory
 of a node that catches up. Arguments: concordctl, concordkv, names of tests."""
 import contextlib

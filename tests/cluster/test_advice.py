@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """status, doctor and wait-healthy give the same advice, and it works.
 Arguments: concordctl concordkv.
 

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """Large requests take effect completely, or are refused without any effect.
 
 Arguments: concordctl, concordkv."""

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """No member of a larger cluster runs with settings that would begin a cluster of one.
 Arguments: concordctl concordkv."""
 import os

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """A backlog always drains: in a pipeline, above --memory-max, and beyond the size of a reply.
 
 Arguments: concordctl, concordkv."""

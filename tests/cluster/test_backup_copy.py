@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """The off-site copy of a backup, its drill, and dead backups in doctor.
 Arguments: concordctl, concordkv, names of tests. Needs rclone."""
 import json

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """Damage in the copy of a backup, on a plain and on an encrypted remote. The second does not
 deliver a damaged file. Arguments: concordctl, concordkv, names of tests. Needs rclone."""
 import json

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """What a backup and its drill check of their clock, their directory and their remote.
 Arguments: concordctl, concordkv, names of tests. Needs rclone and cc."""
 import json

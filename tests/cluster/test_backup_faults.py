@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """A life of tests/backups with each event of faults.py that needs no mount, and no succession.
 Arguments: concordctl, concordkv."""
 import pathlib

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """Two lives of tests/backups, which have each kind of event but those of faults.py.
 Arguments: concordctl, concordkv."""
 import pathlib

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """A backup is where its user looks for it. Arguments: concordctl, concordkv, names of tests.
 Needs rclone."""
 import os

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """What a restore, a drill and a listing read of a remote, and what they report.
 Arguments: concordctl, concordkv, names of tests. Needs rclone."""
 import json

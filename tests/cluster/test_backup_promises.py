@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """The paths, links and format number of a backup directory, and uploads with --exec.
 Arguments: concordctl, concordkv, names of tests. Needs cc."""
 import json

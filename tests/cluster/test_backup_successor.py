@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """A backup directory continues with a new cluster (--any-cluster).
 Arguments: concordctl, concordkv, names of tests. Needs rclone."""
 import collections

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """--trim-copy, with a clock that the test moves. Arguments: concordctl, concordkv, names of
 tests. Needs rclone."""
 import os

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """A node on a full btrfs, which by default needs free space to overwrite a file.
 Needs root and a loop device. Arguments: concordctl concordkv."""
 import contextlib

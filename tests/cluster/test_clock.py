@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """Real nodes with wrong wall clocks. Arguments: concordctl concordkv."""
 import json
 import time

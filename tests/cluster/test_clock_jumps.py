@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """Leases while the wall clock of one node jumps. Arguments: concordctl concordkv."""
 import time
 import unittest

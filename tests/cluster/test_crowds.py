@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """Clients whose requests or replies together exceed --client-memory-bytes lose nothing.
 
 Arguments: concordctl, concordkv."""

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """status, doctor and wait-healthy report a cut link. Arguments: concordctl concordkv."""
 import contextlib
 import socket

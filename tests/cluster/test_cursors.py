@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """Cursors fit the numbers in which applications keep them, and stop no job.
 Arguments: concordctl concordkv."""
 import unittest

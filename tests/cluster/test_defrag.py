@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """A node returns the memory of scattered keys that were deleted.
 
 Arguments: concordctl, concordkv."""

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """concordctl doctor finds planted mistakes, and nothing once its advice is followed.
 Arguments: concordctl concordkv."""
 import codecs

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """Nodes behind published ports: the addresses that clients of --listen-external
 learn, and `concordctl status` with addresses that differ from the advertised.
 Arguments: concordctl concordkv."""

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """The faces of ports: --present-as standalone and --listen-sentinel, and the tools on them."""
 import os
 import subprocess

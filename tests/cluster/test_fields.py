@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """Hash fields that expire, on real nodes. Arguments: concordctl concordkv."""
 import time
 import unittest

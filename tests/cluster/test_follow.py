@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """Continuous backups, restores to a moment, and a learner as a standby.
 Arguments: concordctl, concordkv, names of tests."""
 import datetime

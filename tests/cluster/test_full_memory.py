@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """A full memory stops producers before workers, also through a gateway, failovers and restarts.
 
 Arguments: concordctl, concordkv. The gateway is in the folder of concordkv."""

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """Clients of concordkv-gateway, while the nodes behind it fail.
 
 Arguments: concordctl, concordkv. The gateway is in the folder of concordkv."""

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """The requests of a pipeline stay distinct, although a gateway logs them as one entry.
 
 Arguments: concordctl, concordkv. The gateway is in the folder of concordkv."""

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """Options, commands and reports about a connection apply to each client of a gateway.
 
 Arguments: concordctl, concordkv. The gateway is in the folder of concordkv."""

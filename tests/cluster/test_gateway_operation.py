@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """What an operator does with concordkv-gateway: renew certificates, stop it, and monitor it.
 
 Arguments: concordctl, concordkv. The gateway is in the folder of concordkv."""

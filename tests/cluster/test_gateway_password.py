@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """The gateway's own password, and the manual's user. Arguments: concordctl concordkv."""
 import os
 import re

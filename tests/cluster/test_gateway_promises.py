@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """A gateway returns the elements of a worker that may only pop.
 Arguments: concordctl, concordkv."""
 import struct

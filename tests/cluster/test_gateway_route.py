@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """A gateway with --route nearest, whose links to two of three nodes are delayed.
 
 Arguments: concordctl, concordkv. The gateway is in the folder of concordkv."""

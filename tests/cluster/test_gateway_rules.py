@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """The gateway with mixed pipelines, impatient clients, a bad network and sessions that end.
 
 Arguments: concordctl, concordkv. The gateway is in the folder of concordkv."""

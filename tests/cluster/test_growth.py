@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """The node of concordkv-dropin grows to three nodes, and its service becomes their gateway.
 Arguments: concordctl concordkv."""
 import os

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """Files that are damaged or deleted under running nodes, and logs that lose their end.
 Arguments: concordctl concordkv."""
 import itertools

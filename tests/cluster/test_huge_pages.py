@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """Only mappings of their own have huge pages, so that the kernel cannot refill the gaps of a heap.
 Arguments: concordctl concordkv.
 

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """The image that replaces Redis, without a container engine: its variables and files, its
 messages, and its concordctl. Arguments: concordctl concordkv."""
 import os

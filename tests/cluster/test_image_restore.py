@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """concordkv-dropin --restore and --set-aside. Arguments: concordctl concordkv."""
 import gzip
 import itertools

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """The largest values and requests pass through a cluster, and larger ones are refused.
 
 Arguments: concordctl, concordkv."""

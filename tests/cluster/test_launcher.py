@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """concordkv-dropin with the arguments and files of redis-server.
 Arguments: concordctl concordkv."""
 import os

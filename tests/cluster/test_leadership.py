@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """Requests for a leader, and readiness while nothing commits. Arguments: concordctl concordkv."""
 import contextlib
 import os

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """The feature level of new clusters, and what it brings. tests/releases/test_data.py starts
 clusters of each lower level, and scripts/upgrade-check has the cases with the last release.
 Arguments: concordctl concordkv."""

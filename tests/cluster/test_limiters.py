@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """Rate limiters and a lease admit no more than their limits, through a gateway and failovers.
 
 The clock of the clients judges every period between two admissions. A slow machine only makes

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """The bytes between nodes and to a backup, as relays count them.
 Arguments: concordctl, concordkv, names of tests."""
 import contextlib

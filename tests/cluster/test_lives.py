@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """One short life of tests/lives. Arguments: concordctl, concordkv."""
 import pathlib
 import sys

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """A restarted node votes and stores entries while it loads its snapshots, and counts for
 nothing else.
 Arguments: concordctl, concordkv."""

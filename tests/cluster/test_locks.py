@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """The life of keys, and TIME, on real nodes. Arguments: concordctl concordkv."""
 import contextlib
 import os

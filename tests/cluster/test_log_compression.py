@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """Compressed logs with real nodes.
 Arguments: concordctl concordkv."""
 import json

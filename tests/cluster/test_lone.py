@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """A node without other voters: odd volumes, a sleeping disk, damage, and copies of its directory.
 Arguments: concordctl concordkv."""
 import contextlib

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """A stop saves expensive work, and a learner reports the loss of its cluster.
 
 Arguments: concordctl, concordkv."""

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """A majority serves, although all disks are slow or another node is frozen.
 Arguments: concordctl, concordkv."""
 import os

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """Many clients whose requests arrive in one iteration of the loop, with and without io_uring.
 Arguments: concordctl concordkv."""
 import contextlib

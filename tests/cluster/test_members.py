@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """Who may found, join and lead a cluster, and changes of its members.
 
 Clients write to every running machine all the time, and their replies are checked: see

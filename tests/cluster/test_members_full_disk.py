@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """Changes of members and large requests on a small disk. Arguments: concordctl, concordkv.
 
 The full disk is a tmpfs in a mount namespace of one node. Exit code 77: that is not permitted."""

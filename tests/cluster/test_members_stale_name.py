@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """member replace while the address of the empty node does not lead to it yet, as with a
 name that DNS has cached. Arguments: concordctl, concordkv."""
 import shutil

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """Host names: slow and failing lookups, moved names, names with several
 addresses. tests/lib/fake_names.c is the name server.
 Arguments: concordctl concordkv."""

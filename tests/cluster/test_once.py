@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """Repeated requests with a token, and fences after restores. Arguments: concordctl, concordkv."""
 import time
 import unittest

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """Slow requests take turns. Only an overloaded node drops those of clients that have given up.
 
 Arguments: concordctl, concordkv."""

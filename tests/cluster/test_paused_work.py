@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """What a node shows, and how it stops, while long work has paused.
 
 Arguments: concordctl, concordkv."""

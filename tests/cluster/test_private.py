@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """Defaults that keep other users out: sockets, users and the folder of secrets.
 Arguments: concordctl concordkv."""
 import os

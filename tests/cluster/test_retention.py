@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """What nodes with default options keep on a large disk. Arguments: concordctl concordkv."""
 import os
 import unittest

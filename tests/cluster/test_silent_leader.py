@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """A frozen leader with the default election timeout, which adapts to the round trips.
 
 Clients write to and read from every node all the time, and their replies are checked: see

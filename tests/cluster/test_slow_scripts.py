@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """Scripts that run for longer than --request-timeout-ms, and the requests beside them.
 
 Arguments: concordctl, concordkv."""

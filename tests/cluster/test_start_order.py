@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """The child of node/daemon/memory_holder.h begins before the node takes a lock or a port, so it
 never holds one. A start that fails there shows the order. Arguments: concordctl concordkv."""
 import ctypes

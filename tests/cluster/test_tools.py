@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """The replies that status pages, exporters and libraries parse, at a node and through a gateway.
 
 Arguments: concordctl, concordkv. tests/exporter runs the real redis_exporter."""

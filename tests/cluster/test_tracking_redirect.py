@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """CLIENT TRACKING with REDIRECT, on a node and through gateways, compared with a real Redis.
 
 Arguments: concordctl, concordkv. The gateway is in the folder of concordkv."""

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """A variable that sets no option is a warning, or an error if it names a protection.
 
 Arguments: concordctl concordkv."""

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """INFO, the metrics, the page's data, status and doctor report what a client experiences.
 Arguments: concordctl concordkv."""
 import json

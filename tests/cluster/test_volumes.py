@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """Nodes with default options on small volumes. Arguments: concordctl, concordkv, [--seed N] ...
 
 Each seed draws the sizes of the volume, the data and the values, and a load. No write may fail

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """Clients that one write wakes get their replies in turn, within --client-memory-bytes.
 
 Arguments: concordctl, concordkv."""

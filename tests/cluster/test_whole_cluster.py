@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """Answers that cover all nodes, and workers that take turns.
 
 Arguments: concordctl, concordkv."""

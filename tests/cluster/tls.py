@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """TLS on the client port, the secret on the peer port, and concordctl with both.
 Arguments: concordctl concordkv."""
 import contextlib

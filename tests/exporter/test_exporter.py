@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """redis_exporter gives the series of Redis for a gateway and a follower, and logs no error.
 
 Arguments: concordctl, concordkv, redis_exporter."""

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """Run clusters through random sequences of the documented procedures; see README.md."""
 import argparse
 import collections

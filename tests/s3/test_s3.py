@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """The S3 example of docs/BACKUP.md, with its rights and its rclone.conf, against main.go.
 Arguments: concordctl, concordkv, s3_server, names of tests. Needs rclone."""
 import os

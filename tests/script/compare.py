@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """Compare the interpreter with redis-server 7.0 on random input.
 
     compare.py SCRIPT_EVAL [SEED [N]]

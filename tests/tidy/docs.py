@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """What the documentation names must exist: linked files and headings, paths,
 options, and identifiers such as functions, events and INFO fields.
 With a directory as its argument, it checks only the links of the pages there."""

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """Each command of docs/COMMANDS.md that touches data is sent by a row of `run.py breadth`."""
 import io
 import re
