@@ -12,7 +12,8 @@ endif()
 if(CONCORDKV_SANITIZE STREQUAL address AND CMAKE_C_COMPILER_ID STREQUAL GNU)
   add_library(keep_shadow STATIC lib/keep_shadow.c)
   target_link_options(keep_shadow INTERFACE -static-libasan -static-libubsan
-                      LINKER:--wrap=_ZN11__sanitizer22ReleaseMemoryPagesToOSEmm)
+                      LINKER:--wrap=_ZN11__sanitizer22ReleaseMemoryPagesToOSEmm
+                      LINKER:--wrap=_ZN11__sanitizer16internal_memmoveEPvPKvm)
   set(without_nodes "^(unit|fuzz|sim|test)_|^(crash_enumerate|fault_injection)")
   link_libraries(
     $<$<BOOL:$<FILTER:$<TARGET_PROPERTY:NAME>,INCLUDE,${without_nodes}>>:keep_shadow>)
