@@ -15,7 +15,6 @@
 enum {
     MAGIC_SIZE = 8,
     HEADER_VERSION_AT = SNAPSHOT_SKIP_SIZE + MAGIC_SIZE, /* its lowest byte */
-    LZ4_SKIP_MAGIC = 0x184d2a50, /* LZ4 frame format: 0x184D2A50..5F */
     BUFFER_KEEP = 1024 * 1024
 };
 
@@ -52,7 +51,7 @@ void snapshot_buffer_free(struct snapshot_buffer *b)
 void snapshot_envelope_begin(struct byte_writer *w, enum snapshot_part part)
 {
     if (part != SNAPSHOT_PART_MANIFEST) {
-        byte_put_u32(w, LZ4_SKIP_MAGIC + (uint32_t)part);
+        byte_put_u32(w, SNAPSHOT_SKIP_MAGIC + (uint32_t)part);
         byte_put_u32(w, 0); /* set by snapshot_envelope_end */
     }
     byte_put(w, magics[part], MAGIC_SIZE);
@@ -137,12 +136,22 @@ static int frame_open(const uint8_t *data, size_t size, enum snapshot_part part,
     uint32_t magic = byte_get_u32(&r);
     uint32_t inner = byte_get_u32(&r);
 
-    if (r.failed || magic != LZ4_SKIP_MAGIC + (uint32_t)part ||
+    if (r.failed || magic != SNAPSHOT_SKIP_MAGIC + (uint32_t)part ||
         inner != size - SNAPSHOT_SKIP_SIZE) {
         return ERR_CORRUPT;
     }
     return snapshot_envelope_open(data + SNAPSHOT_SKIP_SIZE, inner, part, seed,
                                   body, sum);
+}
+
+static struct byte_reader frame_body(const uint8_t *data, size_t size)
+{
+    size_t overhead = SNAPSHOT_SKIP_SIZE + SNAPSHOT_ENVELOPE_SIZE;
+
+    return size < overhead
+               ? byte_reader(data, 0)
+               : byte_reader(data + SNAPSHOT_SKIP_SIZE + SNAPSHOT_ENVELOPE_HEAD,
+                             size - overhead);
 }
 
 /* ---- header ---------------------------------------------------------------*/
@@ -193,7 +202,7 @@ int snapshot_header_size(const uint8_t *data, size_t *size)
     uint32_t length;
     int rv;
 
-    if (magic != LZ4_SKIP_MAGIC) {
+    if (magic != SNAPSHOT_SKIP_MAGIC) {
         return ERR_CORRUPT;
     }
     rv =
@@ -260,6 +269,16 @@ void snapshot_footer_encode(const struct snapshot_footer *footer, uint64_t seed,
     snapshot_envelope_end(&w, out, SNAPSHOT_PART_FOOTER, seed);
 }
 
+static void get_footer(struct byte_reader *r, struct snapshot_footer *footer)
+{
+    footer->index_offset = byte_get_u64(r);
+    footer->index_size = byte_get_u64(r);
+    footer->n_blocks = byte_get_u64(r);
+    footer->n_records = byte_get_u64(r);
+    footer->raw_bytes = byte_get_u64(r);
+    footer->content = get_hash(r);
+}
+
 int snapshot_footer_decode(const uint8_t data[SNAPSHOT_FOOTER_SIZE],
                            uint64_t seed, struct snapshot_footer *footer)
 {
@@ -270,19 +289,28 @@ int snapshot_footer_decode(const uint8_t data[SNAPSHOT_FOOTER_SIZE],
     if (rv != 0) {
         return rv;
     }
-    footer->index_offset = byte_get_u64(&r);
-    footer->index_size = byte_get_u64(&r);
-    footer->n_blocks = byte_get_u64(&r);
-    footer->n_records = byte_get_u64(&r);
-    footer->raw_bytes = byte_get_u64(&r);
-    footer->content = get_hash(&r);
+    get_footer(&r, footer);
     return r.failed || byte_left(&r) > 0 ? ERR_CORRUPT : 0;
+}
+
+void snapshot_footer_decode_unchecked(const uint8_t data[SNAPSHOT_FOOTER_SIZE],
+                                      struct snapshot_footer *footer)
+{
+    struct byte_reader r = frame_body(data, SNAPSHOT_FOOTER_SIZE);
+
+    get_footer(&r, footer);
 }
 
 int snapshot_index_open(const uint8_t *data, size_t size, uint64_t seed,
                         struct byte_reader *body)
 {
     return frame_open(data, size, SNAPSHOT_PART_INDEX, seed, body, NULL);
+}
+
+struct byte_reader snapshot_index_open_unchecked(const uint8_t *data,
+                                                 size_t size)
+{
+    return frame_body(data, size);
 }
 
 void snapshot_entry_encode(struct byte_writer *w,

@@ -21,7 +21,8 @@ enum {
     /* Maximum bytes of a block's first key in the index. */
     SNAPSHOT_SEPARATOR_MAX = 256,
     SNAPSHOT_INDEX_MAX = 256 * 1024 * 1024,
-    /* LZ4 skippable frame: magic and size. */
+    /* LZ4 skippable frame: magic and size. The part is added to the magic. */
+    SNAPSHOT_SKIP_MAGIC = 0x184d2a50,
     SNAPSHOT_SKIP_SIZE = 8,
     /* Envelope: magic, version, length ... checksum. */
     SNAPSHOT_ENVELOPE_HEAD = 16,
@@ -116,6 +117,12 @@ int snapshot_footer_decode(const uint8_t data[SNAPSHOT_FOOTER_SIZE],
  * ERR_VERSION. */
 int snapshot_index_open(const uint8_t *data, size_t size, uint64_t seed,
                         struct byte_reader *body);
+/* For a file without its header, whose seed is unknown: read the footer and the
+ * index frame without any check. The entries of a short frame are empty. */
+void snapshot_footer_decode_unchecked(const uint8_t data[SNAPSHOT_FOOTER_SIZE],
+                                      struct snapshot_footer *footer);
+struct byte_reader snapshot_index_open_unchecked(const uint8_t *data,
+                                                 size_t size);
 void snapshot_entry_encode(struct byte_writer *w,
                            const struct snapshot_entry *entry);
 /* Decode all fields except the offset. Errors: ERR_CORRUPT. */

@@ -13,16 +13,12 @@
 
 enum {
     LZ4_MAGIC = 0x184D2204,
-    INDEX_MAGIC = 0x184D2A51,
+    INDEX_MAGIC = SNAPSHOT_SKIP_MAGIC + SNAPSHOT_PART_INDEX,
     /* Magic, two bytes of flags, content size, and a checksum of one byte. */
     LZ4_HEAD_SIZE = 4 + 2 + 8 + 1,
     LZ4_RAW_SIZE_OFFSET = 6,
     LZ4_LENGTH_MASK = 0x7fffffff,
-    LZ4_CHECKSUM_SIZE = 4,
-    BODY_OFFSET = SNAPSHOT_SKIP_SIZE + SNAPSHOT_ENVELOPE_HEAD,
-    ENVELOPE_TAIL_SIZE = SNAPSHOT_ENVELOPE_SIZE - SNAPSHOT_ENVELOPE_HEAD,
-    /* In an entry of the index: the size of its key, which ends the entry. */
-    ENTRY_KEY_SIZE_OFFSET = 21
+    LZ4_CHECKSUM_SIZE = 4
 };
 
 struct walk {
@@ -30,7 +26,7 @@ struct walk {
     void *ctx;
     struct file *file;
     struct snapshot_decoder *decoder;
-    struct snapshot_buffer stored, raw;
+    struct snapshot_buffer stored, raw, index;
 };
 
 static bool is_damage(int rv)
@@ -125,50 +121,67 @@ static int read_block(struct walk *w, uint64_t offset, size_t size,
     return rv;
 }
 
-static uint64_t next_entry(const struct walk *w, uint64_t entry)
+/* Load w->index, from the *offset that the footer names. */
+static int load_index(struct walk *w, uint64_t *offset)
 {
-    uint64_t at = entry + ENTRY_KEY_SIZE_OFFSET;
+    uint8_t data[SNAPSHOT_FOOTER_SIZE] = {0};
+    struct snapshot_footer footer;
+    uint64_t size = 0;
+    size_t n = 0;
+    int rv = file_size(w->file, &size);
 
-    return at + 2 + (number_at(w, at) & 0xffff);
+    if (rv != 0 || size < sizeof data) {
+        return rv != 0 ? rv : ERR_CORRUPT;
+    }
+    uint64_t end = size - sizeof data;
+
+    rv = file_read_at(w->file, data, sizeof data, end, &n);
+    if (rv != 0) {
+        return rv;
+    }
+    snapshot_footer_decode_unchecked(data, &footer);
+    *offset = footer.index_offset;
+    if (*offset >= end || end - *offset > SNAPSHOT_INDEX_MAX ||
+        number_at(w, *offset) != INDEX_MAGIC) {
+        return ERR_CORRUPT;
+    }
+    n = (size_t)(end - *offset);
+    rv = snapshot_buffer_reserve(&w->index, n);
+    return rv == 0 ? file_read_at(w->file, w->index.data, n, *offset,
+                                  &w->index.size)
+                   : rv;
 }
 
 /* Read the blocks that, by the index, begin after an offset. */
 static int read_blocks_after(struct walk *w, uint64_t after)
 {
-    uint64_t size = 0, sum = 0, entry;
-    int rv = file_size(w->file, &size);
+    struct snapshot_entry e;
+    uint64_t index = 0, sum = 0;
+    int rv = load_index(w, &index);
 
-    if (rv != 0 || size < SNAPSHOT_FOOTER_SIZE + ENVELOPE_TAIL_SIZE) {
-        return rv;
+    if (rv != 0) {
+        return is_damage(rv) ? 0 : rv;
     }
-    uint64_t footer = size - SNAPSHOT_FOOTER_SIZE;
-    uint64_t end = footer - ENVELOPE_TAIL_SIZE;
-    uint64_t index = number_at(w, footer + BODY_OFFSET) |
-                     (uint64_t)number_at(w, footer + BODY_OFFSET + 4) << 32;
+    struct byte_reader entries =
+        snapshot_index_open_unchecked(w->index.data, w->index.size);
 
-    if (index >= end || end - index > SNAPSHOT_INDEX_MAX ||
-        number_at(w, index) != INDEX_MAGIC) {
+    for (struct byte_reader r = entries; byte_left(&r) > 0;
+         sum += e.stored_size) {
+        if (snapshot_entry_decode(&r, &e) != 0) {
+            return 0;
+        }
+    }
+    if (sum > index || index - sum > SNAPSHOT_HEADER_MAX) {
         return 0;
     }
-    for (entry = index + BODY_OFFSET; entry < end;
-         entry = next_entry(w, entry)) {
-        sum += number_at(w, entry);
-    }
-    if (entry != end || sum > index || index - sum > SNAPSHOT_HEADER_MAX) {
-        return 0;
-    }
-    uint64_t offset = index - sum;
-
-    for (entry = index + BODY_OFFSET; rv == 0 && entry < end;
-         entry = next_entry(w, entry)) {
-        size_t stored = number_at(w, entry), raw = number_at(w, entry + 4);
-
+    for (uint64_t offset = index - sum;
+         rv == 0 && snapshot_entry_decode(&entries, &e) == 0;
+         offset += e.stored_size) {
         if (offset > after) {
-            rv = measure_block(w, offset, raw) == stored && stored > 0
-                     ? read_block(w, offset, stored, raw)
+            rv = measure_block(w, offset, e.raw_size) == e.stored_size
+                     ? read_block(w, offset, e.stored_size, e.raw_size)
                      : w->cb(w->ctx, NULL);
         }
-        offset += stored;
     }
     return rv;
 }
@@ -202,6 +215,7 @@ static int read_without_index(const char *path, snapshot_rescue_cb cb,
 
     rv = rv == 0 ? snapshot_decoder_new(&w.decoder) : rv;
     rv = rv == 0 ? read_blocks(&w) : rv;
+    snapshot_buffer_free(&w.index);
     snapshot_buffer_free(&w.raw);
     snapshot_buffer_free(&w.stored);
     snapshot_decoder_free(w.decoder);
