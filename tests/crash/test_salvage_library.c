@@ -101,6 +101,38 @@ static int salvage(struct fixture *x, bool is_dry)
     return verb_salvage(&in);
 }
 
+static char output[8192];
+
+/* Salvage with --partial, and keep stdout and stderr in `output`. */
+static int salvage_partial(struct fixture *x, bool allows_full_disk)
+{
+    char *args[] = {x->path};
+    struct invocation in = {.args = args, .n_args = 1, .options.partial = true};
+    FILE *f = tmpfile();
+    int out = dup(STDOUT_FILENO), err = dup(STDERR_FILENO);
+    assert_true(f != NULL && out >= 0 && err >= 0);
+    in.options.allow_full_disk = allows_full_disk;
+    fflush(NULL);
+    dup2(fileno(f), STDOUT_FILENO);
+    dup2(fileno(f), STDERR_FILENO);
+    int code = verb_salvage(&in);
+    fflush(NULL);
+    dup2(out, STDOUT_FILENO);
+    dup2(err, STDERR_FILENO);
+    close(out);
+    close(err);
+    rewind(f);
+    output[fread(output, 1, sizeof output - 1, f)] = '\0';
+    fclose(f);
+    print_message("%s", output);
+    return code;
+}
+
+static bool printed(const char *text)
+{
+    return strstr(output, text) != NULL;
+}
+
 enum damage { DELETE, CUT, CHANGE, N_DAMAGES };
 
 /* Damage the files that match; if there is a text, only where it is. */
@@ -246,62 +278,164 @@ static int note_round(void *rounds, uint8_t op, const char *key,
     return 0;
 }
 
+static void expect_keys(struct fixture *x, const char *expected_rounds,
+                        const char *expected_doubtful)
+{
+    char rounds[] = "................", path[FILE_PATH_MAX];
+    void *doubtful = NULL;
+    size_t size;
+    fixture_open(x, 1);
+    assert_int_equal(wal_recover(&x->wal, rounds, note_round), 0);
+    wal_destroy(&x->wal);
+    assert_string_equal(rounds, expected_rounds);
+    (void)file_path(path, x->path, "damaged-1/" SALVAGE_LOSS_FILE);
+    (void)file_read_all(path, LARGE, &doubtful, &size);
+    assert_string_equal(doubtful != NULL ? doubtful : "", expected_doubtful);
+    free(doubtful);
+}
+
 static void test_salvage_partial_costs_only_the_damaged_keys(void **state)
 {
+    static const char base[] = "snapshots/base-*",
+                      delta[] = "snapshots/delta-*";
+    static const char all[] = "a\nb\nc\nd\ne\nf\ng\nh\ni\nj\nk\nm\nn\no\np\n";
     static const struct {
-        const char *pattern, *text;
-        enum damage damage;
+        struct {
+            const char *pattern, *text;
+            enum damage damage;
+        } files[2];
         const char *rounds, *doubtful;
     } cases[] = {
-        {"snapshots/base-*", "\ne\n1", CHANGE, "21212.2.2.232121", ""},
-        {"snapshots/base-*", "CKVsnapH", CHANGE, "212121212.232121", ""},
-        {"snapshots/base-*", "\ne\n1", CUT, "21212.2.2.232.2.", ""},
-        {"snapshots/base-*", NULL, DELETE, "2.2.2.2.2.232.2.", ""},
-        {"snapshots/delta-*", "\na\n2", CHANGE, "111111112.232121",
+        {{{base, "\ne\n1", CHANGE}}, "21212.2.2.232121", ""},
+        {{{base, "CKVsnapH", CHANGE}}, "212121212.232121", ""},
+        {{{base, "\ne\n1", CUT}}, "21212.2.2.232.2.", ""},
+        {{{base, NULL, DELETE}}, "2.2.2.2.2.232.2.", ""},
+        {{{delta, "\na\n2", CHANGE}},
+         "111111112.232121",
          "a\nb\nc\nd\ne\nf\ng\nh\n"},
-        {"snapshots/delta-*", "\ni\n2", CHANGE, "2121212111131111",
+        {{{delta, "\ni\n2", CHANGE}},
+         "2121212111131111",
          "h\ni\nj\nk\nm\nn\no\np\n"},
-        {"snapshots/delta-*", NULL, DELETE, "1111111111131111",
-         "a\nb\nc\nd\ne\nf\ng\nh\ni\nj\nk\nm\nn\no\np\n"},
+        {{{delta, "\ni\n2", CUT}},
+         "2121212111131111",
+         "h\ni\nj\nk\nm\nn\no\np\n"},
+        {{{delta, NULL, DELETE}}, "1111111111131111", all},
+        {{{base, "\ne\n1", CHANGE}, {delta, "\ni\n2", CUT}},
+         "21212.2.11131111",
+         "i\nj\nk\nm\nn\no\np\n"},
+        {{{delta, "CKVsnapH", CUT}, {"snapshots/MANIFEST", NULL, DELETE}},
+         "1111111111131111",
+         all},
     };
-    struct fixture *x = *state;
-    char *args[] = {x->path};
-    struct invocation in = {.args = args, .n_args = 1, .options.partial = true};
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
-        char rounds[] = "................", path[FILE_PATH_MAX];
-        void *doubtful = NULL;
-        size_t size;
-        create_with_blocks(x);
-        spoil(x, cases[i].pattern, cases[i].text, cases[i].damage);
-        assert_int_equal(verb_salvage(&in), 0);
-        fixture_open(x, 1);
-        assert_int_equal(wal_recover(&x->wal, rounds, note_round), 0);
-        wal_destroy(&x->wal);
-        assert_string_equal(rounds, cases[i].rounds);
-        (void)file_path(path, x->path, "damaged-1/" SALVAGE_LOSS_FILE);
-        (void)file_read_all(path, LARGE, &doubtful, &size);
-        assert_string_equal(doubtful != NULL ? doubtful : "",
-                            cases[i].doubtful);
-        free(doubtful);
+        create_with_blocks(*state);
+        for (size_t k = 0; k < 2 && cases[i].files[k].pattern != NULL; k++) {
+            spoil(*state, cases[i].files[k].pattern, cases[i].files[k].text,
+                  cases[i].files[k].damage);
+        }
+        assert_int_equal(salvage_partial(*state, false), 0);
+        expect_keys(*state, cases[i].rounds, cases[i].doubtful);
     }
+}
+
+static void test_salvage_repeated_names_the_earlier_doubts(void **state)
+{
+    create_with_blocks(*state);
+    spoil(*state, "snapshots/delta-*", "\na\n2", CHANGE);
+    assert_int_equal(salvage_partial(*state, false), 0);
+    assert_true(printed("damaged-1/" SALVAGE_LOSS_FILE));
+    assert_int_equal(salvage_partial(*state, false), 0);
+    assert_true(printed("is not damaged"));
+    assert_true(printed("damaged-1/" SALVAGE_LOSS_FILE));
+    spoil(*state, "snapshots/base-*", "\ne\n1", CHANGE);
+    assert_int_equal(salvage_partial(*state, false), 0);
+    assert_true(printed("  after: d\n  before: i\n"));
+    assert_true(printed("damaged-1/" SALVAGE_LOSS_FILE));
+    expect_keys(*state, "1111....2.232121", "a\nb\nc\nd\ne\nf\ng\nh\n");
+}
+
+static void test_salvage_limits_of_a_gap_are_printed_as_keys(void **state)
+{
+    static char value[128 * 1024 + 1], long_key[300]; /* a value is a block */
+    struct fixture *x = *state;
+    struct err_info info;
+    memset(value, 'v', sizeof value - 1);
+    memset(long_key, 'z', sizeof long_key - 1);
+    fixture_open(x, 1);
+    fixture_set(x, "a' and before '\xc3\xa4\n\\", value);
+    fixture_set(x, "lost", value);
+    fixture_set(x, long_key, value);
+    assert_int_equal(compact_now(x->wal.wal_private, false, &info), 0);
+    wal_destroy(&x->wal);
+    spoil(x, "log/*.seg", NULL, DELETE);
+    spoil(x, "snapshots/base-*", "\nlost\n", CHANGE);
+    assert_int_equal(salvage_partial(x, false), 0);
+    assert_true(printed(".lz4\n  after: a' and before '\xc3\xa4\\n\\\\\n"
+                        "  before a key that begins with: zzz"));
+}
+
+static void test_salvage_delta_known_only_by_name_is_reported(void **state)
+{
+    struct fixture *x = *state;
+    struct salvage_request request = {.dirs = {x->path}, .n_dirs = 1};
+    struct salvage found;
+    struct err_info info;
+    create(x);
+    spoil(x, "snapshots/delta-*", NULL, CUT);
+    spoil(x, "snapshots/MANIFEST", NULL, CUT);
+    spoil(x, "log/*.seg", NULL, DELETE);
+    assert_int_equal(salvage_load(&request, &found, &info), 0);
+    assert_int_equal(found.state.index, BASE);
+    assert_int_equal(found.last_index, DELTA);
+    state_close(&found.state);
+}
+
+/* ---- space ---- */
+
+static void test_salvage_old_files_that_stop_appends_are_reported(void **state)
+{
+    struct fixture *x = *state;
+    char path[FILE_PATH_MAX];
+    create_with_blocks(x);
+    (void)file_path(path, x->path, "reserve");
+    assert_int_equal(file_replace(path, "", 1), 0);
+    spoil(x, "identity", NULL, DELETE);
+    fault_file_limit_free(512 * 1024);
+    for (int i = 0; i < 2; i++) {
+        assert_int_equal(salvage_partial(x, false), EXIT_CODE_REFUSED);
+        assert_true(printed("the program lacks disk space"));
+        assert_true(printed("/damaged-1 to another one") && !printed("node"));
+    }
+    assert_true(file_is_missing(x->path, "reserve"));
+
+    spoil(x, "identity", NULL, DELETE);
+    assert_int_equal(salvage_partial(x, true), 0);
+    assert_true(printed("warning: ") && printed("/damaged-* to another one"));
+    (void)file_path(path, x->path, "damaged-1");
+    temp_dir_remove_path(path);
+    assert_int_equal(salvage_partial(x, false), EXIT_CODE_REFUSED);
+    assert_true(printed("/damaged-2 to another one"));
+
+    fault_file_limit_free(4 * 1024 * 1024); /* a node would get a warning */
+    assert_int_equal(salvage_partial(x, false), 0);
+    assert_false(printed("disk space"));
+    fixture_open(x, 1);
+    set_large(&x->wal, 0, '4');
+    fault_file_limit_free(UINT64_MAX);
 }
 
 /* The library's advice after an interruption lacks the option. */
 static void test_salvage_partial_is_continued_without_its_option(void **state)
 {
     struct fixture *x = *state;
-    char *args[] = {x->path}, rounds[] = "................";
-    struct invocation in = {.args = args, .n_args = 1, .options.partial = true};
     create_with_blocks(x);
     spoil(x, "snapshots/delta-*", "\na\n2", CHANGE);
     fault_file_arm(FAULT_RENAME, 4, ERR_NOSPACE, FAULT_CRASH);
-    assert_int_equal(verb_salvage(&in), EXIT_CODE_REFUSED);
+    assert_int_equal(salvage_partial(x, false), EXIT_CODE_REFUSED);
     assert_true(fault_file_disarm());
+    assert_true(printed("move the directory to a larger volume"));
     assert_int_equal(salvage(x, false), 0);
-    fixture_open(x, 1);
-    assert_int_equal(wal_recover(&x->wal, rounds, note_round), 0);
-    wal_destroy(&x->wal);
-    assert_string_equal(rounds, "111111112.232121");
+    expect_keys(x, "111111112.232121", "a\nb\nc\nd\ne\nf\ng\nh\n");
 }
 
 static void test_salvage_interrupted_continues(void **state)
@@ -353,6 +487,10 @@ int main(void)
         fixture_test(test_salvage_intact_open_or_hopeless_changes_nothing),
         fixture_test(test_salvage_of_only_base_and_deltas_succeeds),
         fixture_test(test_salvage_partial_costs_only_the_damaged_keys),
+        fixture_test(test_salvage_repeated_names_the_earlier_doubts),
+        fixture_test(test_salvage_limits_of_a_gap_are_printed_as_keys),
+        fixture_test(test_salvage_delta_known_only_by_name_is_reported),
+        fixture_test(test_salvage_old_files_that_stop_appends_are_reported),
         fixture_test(test_salvage_partial_is_continued_without_its_option),
         fixture_test(test_salvage_interrupted_continues),
         fixture_test(test_salvage_value_above_a_nodes_limit_is_kept),

@@ -14,6 +14,7 @@
 #include "node/wire/members_file.h"
 #include "node/wire/wire.h"
 #include "raftlog/identity.h"
+#include "util/number.h"
 
 /* A directory with data. */
 struct source {
@@ -357,7 +358,7 @@ static int load_state(struct sources *s, struct salvage *out,
                        "--majority-lost, and leave out the outdated ones",
                        line->conflict);
     }
-    out->has_more = s->parts.has_more;
+    out->has_more = s->parts.gap_to > 0;
     if (out->state.index == 0 && out->has_more) {
         return err_set(info, ERR_CORRUPT,
                        "no state in %s precedes the damage; restore a backup, "
@@ -373,7 +374,8 @@ static int load_state(struct sources *s, struct salvage *out,
                            ? ", or rename that directory to start without data"
                            : "");
     }
-    out->last_index = line->end;
+    /* The line lacks a file of which only the name is intact. */
+    out->last_index = number_max(line->end, s->parts.gap_to);
     out->last_clock_ms = s->parts.clock_ms;
     out->is_unproven =
         !out->is_alone &&

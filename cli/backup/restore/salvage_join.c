@@ -234,8 +234,8 @@ int salvage_parts_join(struct salvage_parts *p, struct state *out)
         }
         const struct salvage_file *damaged;
         uint64_t to = find_gap(&j, &damaged);
-        p->has_more = p->is_library && to > out->index;
-        if (!p->has_more || p->loss == NULL) {
+        p->gap_to = p->is_library && to > out->index ? to : 0;
+        if (p->gap_to == 0 || p->loss == NULL) {
             break;
         }
         rv = pass_gap(&j, damaged, to);

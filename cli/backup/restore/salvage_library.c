@@ -15,6 +15,13 @@ bool salvage_library_owns(const struct identity *id)
     return strcmp(id->membership, WAL_IDENTITY_TEXT) == 0;
 }
 
+bool salvage_library_owns_dir(const char *dir)
+{
+    struct identity id;
+    struct err_info ignored;
+    return identity_read(dir, &id, &ignored) == 0 && salvage_library_owns(&id);
+}
+
 /* ---- the check ---- */
 
 struct check {
@@ -231,6 +238,9 @@ int salvage_library_write(const char *dir, const struct state *s,
 {
     struct identity id = {.node_id = NODE_ID, .membership = WAL_IDENTITY_TEXT};
     struct new_node node = {.member.id = NODE_ID};
+    char reserve[FILE_PATH_MAX];
+    (void)file_path(reserve, dir, "reserve");
+    (void)file_unlink(reserve);
     if (getentropy(id.cluster_id, sizeof id.cluster_id) != 0) {
         return err_set(info, ERR_IO,
                        "cannot get random numbers from the kernel");

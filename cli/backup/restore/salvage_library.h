@@ -14,6 +14,7 @@ enum {
 };
 
 bool salvage_library_owns(const struct identity *id);
+bool salvage_library_owns_dir(const char *dir); /* by its identity */
 /* Return 0 if the library would open and read all of the directory, and would
  * find no sign of a loss. Errors: as recover_check and snapshot_file_verify. */
 int salvage_library_check(const char *dir, const struct identity *id,
@@ -32,7 +33,9 @@ int salvage_library_apply_entry(struct state *s, const struct raftlog_entry *e,
                                 struct err_info *info);
 uint64_t salvage_library_count(const struct state *s); /* of keys */
 
-/* Write the state as a base and an empty log. Errors: as new_node_write. */
+/* Write the state as a base and an empty log. They can use the space of the
+ * file `reserve`, which the library creates again. Errors: as new_node_write.
+ */
 int salvage_library_write(const char *dir, const struct state *s,
                           struct err_info *info);
 

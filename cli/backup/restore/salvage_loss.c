@@ -9,8 +9,9 @@
 #include "cli/output/text.h"
 #include "snapshot/rescue.h"
 #include "util/array.h"
+#include "util/number.h"
 
-enum { VIEW_ITEMS = 256, VIEW_BYTES = 1024 * 1024, KEY_TEXT_BYTES = 80 };
+enum { VIEW_ITEMS = 256, VIEW_BYTES = 1024 * 1024 };
 
 /* The keys between two others, which are owned; data NULL: no limit. */
 struct gap {
@@ -122,34 +123,21 @@ static int on_record(void *rescue, const struct snapshot_record *record)
     return salvage_library_apply_record(r->store, record, r->info);
 }
 
-/* Count a gap, and return the place for its line; NULL: there is none. */
-static char *next_line(struct salvage_loss *loss)
+/* Count a gap, and return its empty description; NULL: it is not shown. */
+static struct salvage_gap *count_gap(struct salvage_loss *loss)
 {
-    return loss->n_gaps++ < SALVAGE_LOSS_LINES ? loss->lines[loss->n_gaps - 1]
-                                               : NULL;
+    return loss->n_gaps++ < SALVAGE_LOSS_SHOWN
+               ? memset(&loss->shown[loss->n_gaps - 1], 0, sizeof *loss->shown)
+               : NULL;
 }
 
-static void describe_limit(const char *word, struct bytes key, char *out,
-                           size_t out_size)
+static void describe_limit(struct bytes key, struct salvage_limit *out)
 {
-    char text[KEY_TEXT_BYTES];
-
-    out[0] = '\0';
     if (key.data != NULL) {
-        (void)snprintf(out, out_size, " %s '%s'", word,
-                       err_escape(text, sizeof text, key.data, key.size));
+        out->exists = true;
+        out->size = key.size;
+        memcpy(out->start, key.data, number_min(key.size, sizeof out->start));
     }
-}
-
-static void describe_gap(const struct gap *g, const char *name, char *line)
-{
-    char after[KEY_TEXT_BYTES + 16], before[KEY_TEXT_BYTES + 16];
-
-    describe_limit("after", g->after, after, sizeof after);
-    describe_limit(g->after.data != NULL ? "and before" : "before", g->before,
-                   before, sizeof before);
-    (void)snprintf(line, SALVAGE_LOSS_LINE_BYTES, "the keys of %.64s%s%s", name,
-                   after, before);
 }
 
 int salvage_loss_apply_file(struct salvage_loss *loss, struct store *store,
@@ -165,10 +153,13 @@ int salvage_loss_apply_file(struct salvage_loss *loss, struct store *store,
         rv = each_key(store, SALVAGE_HEADS, doubt_if_in_gap, &r);
     }
     for (size_t i = 0; i < r.n_gaps; i++) {
-        char *line = next_line(loss);
+        struct salvage_gap *shown = count_gap(loss);
 
-        if (line != NULL) {
-            describe_gap(&r.gaps[i], name, line);
+        if (shown != NULL) {
+            (void)snprintf(shown->text, sizeof shown->text, "the keys of %.96s",
+                           name);
+            describe_limit(r.gaps[i].after, &shown->after);
+            describe_limit(r.gaps[i].before, &shown->before);
         }
         free((void *)(uintptr_t)r.gaps[i].after.data);
         free((void *)(uintptr_t)r.gaps[i].before.data);
@@ -183,10 +174,10 @@ int salvage_loss_skip(struct salvage_loss *loss, const struct state *s,
                       uint64_t to, struct err_info *info)
 {
     int rv = each_key(s->store, SALVAGE_HEADS, doubt, s->store);
-    char *line = next_line(loss);
+    struct salvage_gap *shown = count_gap(loss);
 
-    if (line != NULL) {
-        (void)snprintf(line, SALVAGE_LOSS_LINE_BYTES,
+    if (shown != NULL) {
+        (void)snprintf(shown->text, sizeof shown->text,
                        "the entries %" PRIu64 " to %" PRIu64
                        ", whose file is missing",
                        s->index + 1, to);
@@ -231,26 +222,34 @@ int salvage_loss_write(const struct state *s, const char *folder)
     return rv;
 }
 
-void salvage_loss_print(const struct salvage_loss *loss, const struct state *s,
-                        const char *folder)
+/* A key ends its line, as in `concordctl scan`, so it needs no quotes. */
+static void print_limit(const char *word, const struct salvage_limit *limit)
+{
+    size_t size = number_min(limit->size, sizeof limit->start);
+
+    if (limit->exists) {
+        printf("  %s%s: ", word,
+               size < limit->size ? " a key that begins with" : "");
+        (void)print_key(stdout, (struct bytes){limit->start, size});
+    }
+}
+
+void salvage_loss_print(const struct salvage_loss *loss, const struct state *s)
 {
     uint64_t n_doubtful = salvage_loss_count_doubtful(s);
 
-    for (uint64_t i = 0; i < loss->n_gaps && i < SALVAGE_LOSS_LINES; i++) {
-        printf("lost: %s\n", loss->lines[i]);
+    for (uint64_t i = 0; i < loss->n_gaps && i < SALVAGE_LOSS_SHOWN; i++) {
+        printf("lost: %s\n", loss->shown[i].text);
+        print_limit("after", &loss->shown[i].after);
+        print_limit("before", &loss->shown[i].before);
     }
-    if (loss->n_gaps > SALVAGE_LOSS_LINES) {
+    if (loss->n_gaps > SALVAGE_LOSS_SHOWN) {
         printf("lost: %" PRIu64 " more ranges of keys\n",
-               loss->n_gaps - SALVAGE_LOSS_LINES);
+               loss->n_gaps - SALVAGE_LOSS_SHOWN);
     }
     if (n_doubtful > 0) {
         printf("doubtful: %" PRIu64
                " kept keys may have an old value, or may have been deleted\n",
                n_doubtful);
-    }
-    if (n_doubtful > 0 && folder != NULL) {
-        printf("%s/" SALVAGE_LOSS_FILE " lists these keys; check or delete "
-               "them\n",
-               folder);
     }
 }

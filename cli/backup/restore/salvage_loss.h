@@ -15,13 +15,22 @@
 /* The file that lists the doubtful keys, among the old files. */
 #define SALVAGE_LOSS_FILE "doubtful-keys"
 
-enum { SALVAGE_LOSS_LINES = 20, SALVAGE_LOSS_LINE_BYTES = 320 };
+enum { SALVAGE_LOSS_SHOWN = 20, SALVAGE_LOSS_KEY_BYTES = 256 };
+
+/* The intact key at one end of a gap. */
+struct salvage_limit {
+    bool exists;
+    size_t size; /* of the complete key */
+    uint8_t start[SALVAGE_LOSS_KEY_BYTES];
+};
 
 /* Begin with zeroes. */
 struct salvage_loss {
     uint64_t n_gaps;
-    char lines[SALVAGE_LOSS_LINES]
-              [SALVAGE_LOSS_LINE_BYTES]; /* the first gaps */
+    struct salvage_gap {
+        char text[128];
+        struct salvage_limit after, before;
+    } shown[SALVAGE_LOSS_SHOWN]; /* the first gaps */
 };
 
 /* Apply the intact blocks of a file. Errors: those of snapshot_rescue. */
@@ -36,8 +45,7 @@ uint64_t salvage_loss_count_doubtful(const struct state *s);
 /* Write SALVAGE_LOSS_FILE to a folder, if a key is doubtful. It has a line for
  * each, as by text_print_escaped. Errors: those of file_replace; ERR_NOMEM. */
 int salvage_loss_write(const struct state *s, const char *folder);
-/* Print the gaps and the doubts. folder has that file; NULL: in a dry run. */
-void salvage_loss_print(const struct salvage_loss *loss, const struct state *s,
-                        const char *folder);
+/* Print the gaps, and the number of doubtful keys. */
+void salvage_loss_print(const struct salvage_loss *loss, const struct state *s);
 
 #endif

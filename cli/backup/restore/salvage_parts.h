@@ -47,7 +47,8 @@ struct salvage_parts {
     unsigned n_members;
     uint64_t members_index;
     bool is_library; /* the parts were written by persist/, not by a node */
-    bool has_more;   /* then: a join with `loss` would get further */
+    /* Then: the entry that a join with `loss` would reach next; 0: none. */
+    uint64_t gap_to;
 
     /* Private to salvage_parts.c and salvage_join.c. */
     struct salvage_file *files;

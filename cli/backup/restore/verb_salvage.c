@@ -29,8 +29,10 @@
 #include "cli/backup/restore/salvage_library.h"
 #include "cli/backup/utc.h"
 #include "cli/output/json_write.h"
+#include "cli/output/text.h"
 #include "cli/verb/verb.h"
 #include "raftlog/identity.h"
+#include "util/number.h"
 #include "util/old_files.h"
 #include "util/tree.h"
 
@@ -102,16 +104,41 @@ static int delete_new_files(const struct job *j, struct err_info *info)
     return 0;
 }
 
+/* Set out to the path of dir/damaged-N, and return whether that exists. */
+static bool old_folder(const char *dir, unsigned n, char out[FILE_PATH_MAX])
+{
+    char name[32];
+    (void)snprintf(name, sizeof name, "damaged-%u", n);
+    (void)file_path(out, dir, name);
+    return salvage_has(dir, name);
+}
+
+static int note_old_folder(void *last, const char *name)
+{
+    static const char prefix[] = "damaged-";
+    uint64_t n;
+    if (strncmp(name, prefix, strlen(prefix)) == 0 &&
+        text_parse_count(name + strlen(prefix), 1, FOLDERS_MAX, &n) == 0) {
+        *(unsigned *)last = (unsigned)number_max(*(unsigned *)last, n);
+    }
+    return 0;
+}
+
+/* Return a bound for N. The user may have removed any of the folders. */
+static unsigned last_old_folder(const char *dir)
+{
+    unsigned last = 0;
+    return file_list(dir, note_old_folder, &last) == 0 ? last : FOLDERS_MAX;
+}
+
 static int rename_folder(struct job *j, struct err_info *info)
 {
-    char name[32], to[FILE_PATH_MAX];
-    unsigned n = 0;
-    int rv;
-    do {
-        (void)snprintf(name, sizeof name, "damaged-%u", ++n);
-    } while (n < FOLDERS_MAX && salvage_has(j->dir, name));
-    (void)file_path(to, j->dir, name);
-    rv = file_rename(j->folder, to);
+    char to[FILE_PATH_MAX];
+    unsigned n = 1;
+    while (old_folder(j->dir, n, to) && n < FOLDERS_MAX) {
+        n++;
+    }
+    int rv = file_rename(j->folder, to);
     memcpy(j->folder, to, sizeof to);
     return failed(j, rv == 0 ? file_sync_dir(j->dir) : rv, info);
 }
@@ -215,10 +242,9 @@ static int resume(struct job *j, struct err_info *info)
  * so, j->folder becomes the folder of its old files. */
 static bool find_earlier(struct job *j)
 {
-    char name[32], folder[FILE_PATH_MAX];
+    char folder[FILE_PATH_MAX];
     for (unsigned n = 1; j->request.n_dirs > 1 && n <= FOLDERS_MAX; n++) {
-        (void)snprintf(name, sizeof name, "damaged-%u", n);
-        (void)file_path(folder, j->dir, name);
+        (void)old_folder(j->dir, n, folder);
         for (unsigned i = 1;
              i < j->request.n_dirs && salvage_has(folder, "KEPT"); i++) {
             if (salvage_is_same_cluster(folder, j->request.dirs[i]) &&
@@ -350,7 +376,7 @@ static void print_state(const struct job *j)
                "shows a later write\n");
     }
     if (j->request.is_partial) {
-        salvage_loss_print(&v->loss, s, j->options->dry_run ? NULL : j->folder);
+        salvage_loss_print(&v->loss, s);
     } else if (v->has_more) {
         printf("to keep the intact keys after the damage too, salvage %s with "
                "--partial\n",
@@ -359,6 +385,20 @@ static void print_state(const struct job *j)
     if (v->is_unproven) {
         printf("the damage hides a change of the leader, so the last kept "
                "writes may never have been acknowledged\n");
+    }
+}
+
+/* The keys that an earlier salvage has listed may still be in the store. */
+static void print_doubts(const char *dir)
+{
+    char folder[FILE_PATH_MAX];
+    for (unsigned n = 1, last = last_old_folder(dir); n <= last; n++) {
+        if (old_folder(dir, n, folder) &&
+            !file_is_missing(folder, SALVAGE_LOSS_FILE)) {
+            printf("%s/" SALVAGE_LOSS_FILE " lists doubtful keys; check or "
+                   "delete those keys before you delete that file\n",
+                   folder);
+        }
     }
 }
 
@@ -373,9 +413,11 @@ static void print_text(const struct job *j)
             printf("if the other nodes will never return, add --majority-lost "
                    "to continue without them\n");
         }
+        print_doubts(j->dir);
         return;
     }
     print_state(j);
+    print_doubts(j->dir);
     if (j->options->dry_run) {
         printf("this was a dry run; nothing was changed\n");
         return;
@@ -406,27 +448,59 @@ static void print_text(const struct job *j)
     printf("start the node as usual; its backup needs --any-cluster\n");
 }
 
-/* Returns an exit code. Only the new snapshot shows how much space the node
- * needs. A repetition finds the node intact, and must not hide the lack. */
-static int check_space(struct job *j)
+/* Set out to the folder of the old files, or to a pattern for several. Returns
+ * whether there is any. */
+static bool name_old_folders(const char *dir, char out[FILE_PATH_MAX])
 {
+    char folder[FILE_PATH_MAX];
+    unsigned n_found = 0;
+    for (unsigned n = 1, last = last_old_folder(dir); n <= last; n++) {
+        if (old_folder(dir, n, folder)) {
+            n_found++;
+            memcpy(out, folder, sizeof folder);
+        }
+    }
+    if (n_found > 1) {
+        (void)file_path(out, dir, "damaged-*");
+    }
+    return n_found > 0;
+}
+
+/* Returns an exit code. Only the new snapshot shows how much space the data
+ * need. A repetition finds them intact, and must not hide the lack. */
+static int check_space(const struct job *j)
+{
+    char folders[FILE_PATH_MAX];
     struct err_info why;
-    if (j->options->dry_run || j->salvage.is_library ||
-        (j->result != SALVAGED && !salvage_has(j->dir, "damaged-1"))) {
+    if (j->options->dry_run || !name_old_folders(j->dir, folders)) {
         return EXIT_CODE_OK;
     }
     enum old_files_space space = old_files_check_space(j->dir, 0, &why);
-    bool fails = space == OLD_FILES_STOP_WRITES && !j->options->allow_full_disk;
-    if (j->result != SALVAGED) {
-        (void)file_path(j->folder, j->dir, "damaged-1");
+    bool stops = space == OLD_FILES_STOP_WRITES;
+    bool fails = stops && !j->options->allow_full_disk;
+    /* The library too needs 2.5 times its data, but no more is advised. */
+    bool is_library = salvage_library_owns_dir(j->dir);
+    if (is_library ? !stops : space == OLD_FILES_FIT) {
+        return EXIT_CODE_OK;
     }
-    return space == OLD_FILES_FIT
-               ? EXIT_CODE_OK
-               : verb_fail(
-                     fails ? EXIT_CODE_REFUSED : EXIT_CODE_OK,
+    return verb_fail(fails ? EXIT_CODE_REFUSED : EXIT_CODE_OK,
                      "%s %s; enlarge the volume, or move %s to another one",
                      fails ? "the data are salvaged, but" : "warning:",
-                     why.message, j->folder);
+                     is_library ? "the program lacks disk space, and its "
+                                  "appends can fail"
+                                : why.message,
+                     folders);
+}
+
+/* What to do after the error rv. */
+static const char *remedy(const char *dir, int rv)
+{
+    if (!salvage_has(dir, IDENTITY_SALVAGE_FOLDER)) {
+        return "nothing was changed";
+    }
+    return rv == ERR_NOSPACE ? "free space or move the directory to a larger "
+                               "volume, and run the command again"
+                             : "remove that cause, and run the command again";
 }
 
 /* ---- the arguments ---- */
@@ -508,11 +582,11 @@ int verb_salvage(const struct invocation *in)
     }
     (void)file_path(j.folder, j.dir, IDENTITY_SALVAGE_FOLDER);
     owner_adopt(j.dir);
-    if (lock_dirs(&j, &info) != 0 || run(&j, &info) != 0) {
+    int rv = lock_dirs(&j, &info);
+    rv = rv == 0 ? run(&j, &info) : rv;
+    if (rv != 0) {
         code = verb_fail(EXIT_CODE_REFUSED, "%s; %s", info.message,
-                         salvage_has(j.dir, IDENTITY_SALVAGE_FOLDER)
-                             ? "remove that cause, and run the command again"
-                             : "nothing was changed");
+                         remedy(j.dir, rv));
     } else if (verb_wants_json(in)) {
         print_json(&j);
     } else {
