@@ -4,11 +4,12 @@
  * Releases before 1.2 know neither that entry nor zero bytes in keys and
  * values, which a compaction carries into files that they can read. So the
  * identity gets a version that they refuse, before the first batch enters the
- * log. */
+ * log. The same holds for release 1.2 and a compressed entry above 2 MiB. */
 #include "persist/compact.h"
 
 #include "persist/error.h"
 #include "raftlog/identity.h"
+#include "raftlog/record.h"
 
 enum {
     /* A compaction holds a complete batch in memory. */
@@ -88,6 +89,7 @@ static int check_batch(const wal_op_t *ops, size_t n, size_t *size,
 
 struct raising {
     struct wal_private *w;
+    bool is_large;
     struct err_info *info;
     int rv;
 };
@@ -106,6 +108,7 @@ static void *raise_main(void *raising)
                        : identity_read(r->w->dir, id, r->info);
     if (r->rv == 0) {
         id->has_batches = true;
+        id->has_large_frames |= r->is_large;
         r->rv = identity_write(r->w->dir, id, r->info);
     }
     free(id);
@@ -113,9 +116,10 @@ static void *raise_main(void *raising)
 }
 
 /* In a thread, because the paths need more stack than a caller may have. */
-static int raise_identity(struct wal_private *w, struct err_info *info)
+static int raise_identity(struct wal_private *w, bool is_large,
+                          struct err_info *info)
 {
-    struct raising r = {w, info, 0};
+    struct raising r = {w, is_large, info, 0};
     pthread_t thread;
 
     if (!w->environment.threads) {
@@ -128,15 +132,29 @@ static int raise_identity(struct wal_private *w, struct err_info *info)
     return r.rv;
 }
 
-static int allow_batches(struct wal_private *w, struct err_info *info)
+/* Give the identity the version that the entry needs. */
+static int allow(struct wal_private *w, const struct entry *e,
+                 struct err_info *info)
 {
+    bool is_large =
+        entry_size(e) + RAFTLOG_ENTRY_OVERHEAD > FRAME_RAW_BYTES_PORTABLE &&
+        wal_option_get(w, WAL_OPTION_COMPRESSION) != 0;
     int rv = 0;
 
+    if (!is_large && e->kind != ENTRY_BATCH) {
+        return 0;
+    }
     pthread_mutex_lock(&w->identity_lock);
-    if (!w->has_batches) {
+    if (is_large ? !w->has_large_frames : !w->has_batches) {
         rv = commit_failure(w, info);
-        rv = rv == 0 ? raise_identity(w, info) : rv;
-        w->has_batches = rv == 0;
+        rv = rv == 0 ? raise_identity(w, is_large, info) : rv;
+        w->has_batches |= rv == 0;
+        if (rv == 0 && is_large) {
+            w->has_large_frames = true;
+            pthread_mutex_lock(&w->lock);
+            raftlog_set_compression_limit(w->log, FRAME_RAW_BYTES_MAX);
+            pthread_mutex_unlock(&w->lock);
+        }
     }
     pthread_mutex_unlock(&w->identity_lock);
     return rv;
@@ -162,7 +180,7 @@ static int append(struct wal_private *w, const struct entry *e,
     do {
         wait.is_refused = !compact_space_admits(w, e);
         rv = wait.is_refused ? refuse(w, info) : 0;
-        rv = rv == 0 && e->kind == ENTRY_BATCH ? allow_batches(w, info) : rv;
+        rv = rv == 0 ? allow(w, e, info) : rv;
         rv = rv == 0 ? commit_append(w, e, info) : rv;
     } while (rv == ERR_NOSPACE && compact_await_space(w, e, &wait));
     return rv;

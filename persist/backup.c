@@ -186,6 +186,7 @@ static int copy_all(struct backup *b)
     close_sources(b);
     rv = rv == 0 ? copy_log(b) : rv;
     rv = rv == 0 ? identity_read(b->w->dir, &b->identity, b->info) : rv;
+    b->identity.has_large_frames = false; /* the new log has none */
     return rv == 0 ? identity_write(b->dir, &b->identity, b->info) : rv;
 }
 

@@ -75,6 +75,10 @@ uint64_t compact_space_likely(uint64_t file_bytes, const struct live *live);
 uint64_t compact_space_most(uint64_t file_bytes, const struct live *live);
 /* Whether the entry leaves the space for a base. The caller holds no lock. */
 bool compact_space_admits(struct wal_private *w, const struct entry *e);
+/* Whether that space remains after another file was written, once the files
+ * that it replaces are freed. Waits like an append. The caller holds no lock.
+ */
+bool compact_space_remains(struct wal_private *w, uint64_t freed_bytes);
 /* Whether the disk has space for a segment with this large entry. If not, the
  * next release makes that space. The caller holds only `lock`. */
 bool compact_space_admits_file(struct wal_private *w, uint64_t entry_bytes);
@@ -123,7 +127,8 @@ int compact_all(struct wal_private *w, enum compact_mode mode,
 /* The same in one of the first two modes. The caller holds no lock. */
 int compact_now(struct wal_private *w, bool limited, struct err_info *info);
 /* After an append has found no space, wait for the thread to make some. Returns
- * whether to try again. `wait` begins as zeroes. The caller holds no lock. */
+ * whether to try again. `wait` begins as zeroes; with is_refused, e may be
+ * NULL. The caller holds no lock. */
 struct space_wait {
     unsigned n_tries, n_vain;
     uint64_t until_ns;

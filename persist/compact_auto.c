@@ -40,10 +40,23 @@ static bool has_caller(const struct wal_private *w)
     return __atomic_load_n(&w->compaction.has_caller, __ATOMIC_RELAXED);
 }
 
+/* Whether wal_backup is the only call that excludes the compaction. */
+static bool has_only_backup(const struct wal_private *w)
+{
+    return w->visit.has_visitor && !w->visit.has_host;
+}
+
+/* Whether the thread gets to its next pass without any callback. */
+static bool will_run(const struct wal_private *w)
+{
+    return is_running(w) && w->compaction.has_thread &&
+           (!has_caller(w) || has_only_backup(w)) &&
+           commit_failure(w, NULL) == 0;
+}
+
 bool compact_can_run(const struct wal_private *w)
 {
-    return is_running(w) && w->compaction.has_thread && !has_caller(w) &&
-           commit_failure(w, NULL) == 0;
+    return will_run(w) && !has_caller(w);
 }
 
 bool compact_must_end(const struct wal_private *w)
@@ -81,8 +94,12 @@ void compact_enter(struct wal_private *w)
     struct compaction *c = &w->compaction;
 
     pthread_mutex_lock(&w->lock);
-    c->n_entering++;
     c->n_urgent++;
+    /* Or one call after another would keep an append from its space. */
+    for (uint64_t pass = c->awaited_pass; c->n_ended < pass && will_run(w);) {
+        (void)compact_wait(w, UINT64_MAX);
+    }
+    c->n_entering++;
     pthread_cond_broadcast(&c->wake);
     pthread_mutex_unlock(&w->lock);
     pthread_mutex_lock(&c->lock);
@@ -107,8 +124,9 @@ static uint64_t progress(const struct wal_private *w)
 }
 
 /* An append may hold a lock of the program, so it never waits for a call that
- * can run callbacks. A log that is kept short needs the complete pass, whose
- * merge and shrinking make the space for the next one. */
+ * can run callbacks. It waits for a backup, whose time does not count. A log
+ * that is kept short needs the complete pass, whose merge and shrinking make
+ * the space for the next one. */
 bool compact_await_space(struct wal_private *w, const struct entry *e,
                          struct space_wait *wait)
 {
@@ -123,7 +141,7 @@ bool compact_await_space(struct wal_private *w, const struct entry *e,
                wal_now_ns(w) < wait->until_ns;
     bool is_lent = may_help && !wait->is_refused && compact_space_lend(w, e);
 
-    may_help = is_lent || (may_help && compact_can_run(w));
+    may_help = is_lent || (may_help && will_run(w));
     if (may_help && !is_lent) {
         uint64_t pass = c->n_begun + 1, covered = w->estimate.covered_seq;
         uint64_t before = progress(w);
@@ -132,12 +150,16 @@ bool compact_await_space(struct wal_private *w, const struct entry *e,
         c->n_urgent++;
         c->n_refused += wait->is_refused;
         c->lacks_space = true;
+        c->awaited_pass = pass;
         compact_wake(w);
-        while (compact_can_run(w) && c->n_ended < pass &&
+        while (will_run(w) && c->n_ended < pass &&
                (wait->is_refused ? c->plan.spare_bytes < wanted
                                  : w->estimate.covered_seq == covered ||
                                        compact_space_is_in_use(w)) &&
                compact_wait(w, wait->until_ns)) {
+            if (has_caller(w) && has_only_backup(w)) {
+                wait->until_ns = wal_now_ns(w) + (uint64_t)WAIT_MS * NS_PER_MS;
+            }
         }
         c->n_refused -= wait->is_refused;
         c->n_urgent--;

@@ -4,7 +4,8 @@
  * an append that sets a key must leave the space for a base, counted as if the
  * log had become deltas. Those are sorted by key, so they may not compress as
  * the log did. A deletion is never refused for that: it makes the
- * base smaller. The files of the log leave the same space.
+ * base smaller. The files of the log and the program's snapshot leave the same
+ * space.
  *
  * Another program can take that space. dir/reserve is a file of zeroes that is
  * emptied then. While it is empty, also in a later process, the log leaves its
@@ -205,6 +206,23 @@ bool compact_space_admits(struct wal_private *w, const struct entry *e)
                      __ATOMIC_RELAXED);
     pthread_mutex_unlock(&w->lock);
     return admits;
+}
+
+bool compact_space_remains(struct wal_private *w, uint64_t freed_bytes)
+{
+    struct space_plan *p = &w->compaction.plan;
+    struct space_wait wait = {.is_refused = true};
+    bool remains;
+
+    do {
+        pthread_mutex_lock(&w->lock);
+        compact_space_plan(w);
+        remains = p->spare_bytes >= -(int64_t)freed_bytes;
+        p->wanted_bytes = remains ? p->wanted_bytes : -(int64_t)freed_bytes;
+        __atomic_store_n(&p->credit_bytes, 0, __ATOMIC_RELAXED);
+        pthread_mutex_unlock(&w->lock);
+    } while (!remains && compact_await_space(w, NULL, &wait));
+    return remains;
 }
 
 bool compact_space_lend(struct wal_private *w, const struct entry *e)

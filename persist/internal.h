@@ -213,6 +213,7 @@ struct compaction {
     bool lacks_space;    /* the same for an append on a full disk */
     bool is_idle;        /* the last pass has failed, or found nothing due */
     uint64_t n_begun, n_ended; /* passes of the thread */
+    uint64_t awaited_pass;     /* the last one that an append has waited for */
     bool stop;                 /* the log is being closed, or is a backup */
     uint64_t stop_ns;          /* a close compacts until then; 0: open */
     pthread_t thread;
@@ -261,9 +262,9 @@ struct wal_private {
     bool is_chosen[WAL_OPTION_END];   /* atomic; set by the program */
     bool was_short;                   /* persist_stats_t.log_was_short */
 
-    pthread_mutex_t identity_lock; /* never held with another lock */
-    bool has_batches;              /* as in the identity; see append.c */
-    bool is_left;                  /* atomic; see wal_private_close_within */
+    pthread_mutex_t identity_lock;      /* never held with another lock */
+    bool has_batches, has_large_frames; /* as in the identity; see append.c */
+    bool is_left; /* atomic; see wal_private_close_within */
 
     pthread_mutex_t lock;
     struct raftlog *log;

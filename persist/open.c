@@ -17,6 +17,7 @@
 #include "persist/loaded.h"
 #include "util/checksum.h"
 #include "raftlog/identity.h"
+#include "raftlog/record.h"
 #include "raftlog/recover.h"
 #include "util/number.h"
 
@@ -102,6 +103,7 @@ static int open_identity(struct wal_private *w, struct err_info *info)
     if (rv == 0) {
         memcpy(w->cluster_id, id->cluster_id, sizeof w->cluster_id);
         w->has_batches = id->has_batches;
+        w->has_large_frames = id->has_large_frames;
     }
     free(id);
     return rv;
@@ -156,7 +158,8 @@ static int open_log(struct wal_private *w, bool is_copy, struct err_info *info)
     options.n_pooled_max = POOLED_MAX;
     options.write_delay_ms = WAL_WRITE_DELAY_MS;
     options.compresses = wal_option_get(w, WAL_OPTION_COMPRESSION) != 0;
-    options.compresses_large = true;
+    options.compressed_bytes_max =
+        w->has_large_frames ? FRAME_RAW_BYTES_MAX : FRAME_RAW_BYTES_PORTABLE;
     options.cover = &cover;
     options.must_exist = cover.index > 0 && !is_copy;
     options.accepts_short = !is_strict(w);

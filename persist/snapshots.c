@@ -10,9 +10,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "persist/compact.h"
 #include "persist/directory.h"
 #include "persist/error.h"
-#include "persist/internal.h"
 #include "persist/loaded.h"
 #include "persist/stream_header.h"
 #include "persist/stream_manifest.h"
@@ -258,6 +258,25 @@ static int patch_file(const struct snapshot_private *s,
     return snapshot_writer_finish(writer, file, info);
 }
 
+/* Delete a new file if the log would lack the space for its next base. */
+static int check_space(const struct snapshot_private *s,
+                       const struct snapshot_file *file, struct err_info *info)
+{
+    uint64_t freed = file->from == 0 ? snapshot_chain_bytes(&s->chain, 0) : 0;
+    char path[PATH_MAX];
+
+    if (s->log == NULL || file->size <= freed || wal_is_forked(s->log) ||
+        compact_space_remains(s->log, freed)) {
+        return 0;
+    }
+    (void)file_unlink(path_of(s, "incoming/", file->name, path));
+    return err_set(
+        info, ERR_NOSPACE,
+        "cannot keep the snapshot in %s: no space left on the device, "
+        "except for a compaction; free some, or delete keys and compact",
+        s->dir);
+}
+
 /* Write and verify a file (from, to], without adding it to the chain. If call
  * is NULL, the file is empty. */
 static int write_file(const struct snapshot_private *s, uint64_t from,
@@ -291,6 +310,7 @@ static int write_file(const struct snapshot_private *s, uint64_t from,
         rv = patch_file(s, &meta, &patches, file, info);
     }
     file_close(patches.file);
+    rv = rv == 0 ? check_space(s, file, info) : rv;
     return rv == 0 ? verify_file(s, "incoming/", file, info) : rv;
 }
 

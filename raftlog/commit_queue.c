@@ -93,10 +93,13 @@ static struct plan plan_entries(const struct raftlog *log, uint64_t space)
     struct plan p = {0, 0, 0, false};
     size_t block = log->align;
     uint64_t limit = space < FRAME_BYTES_MAX ? space : FRAME_BYTES_MAX;
+    uint32_t cut =
+        log->options.compresses ? log->options.compressed_bytes_max : 0;
     for (uint64_t i = log->commit.unframed_first; i <= log->index.last; i++) {
         const struct raftlog_entry *e = cache_get(&log->cache, i);
         size_t size = record_size(e);
         if ((p.n > 0 && p.payload + e->size > log->options.batch_bytes_max) ||
+            (p.n > 0 && cut > 0 && p.body_bytes + size > cut) ||
             frame_size(p.body_bytes + size, block) > limit) {
             break;
         }
@@ -161,8 +164,8 @@ static void describe(const struct raftlog *log, struct frame_header *h,
 /* Whether to try to compress the frame of this plan. */
 static bool tries_compression(struct raftlog *log, const struct plan *p)
 {
-    bool fits = log->options.compresses_large
-                    ? p->body_bytes <= FRAME_RAW_BYTES_MAX
+    bool fits = log->options.compressed_bytes_max > 0
+                    ? p->body_bytes <= log->options.compressed_bytes_max
                     : p->payload <= COMPRESS_PAYLOAD_MAX &&
                           p->body_bytes <= FRAME_RAW_BYTES_PORTABLE;
 

@@ -12,7 +12,12 @@
 #include "util/byte.h"
 #include "util/checksum.h"
 
-enum { VERSION_PLAIN = 1, VERSION_HISTORY = 2, VERSION_BATCHES = 3 };
+enum {
+    VERSION_PLAIN = 1,
+    VERSION_HISTORY = 2,
+    VERSION_BATCHES = 3,
+    VERSION_LARGE_FRAMES = 4
+};
 
 static const uint8_t identity_magic[8] = {'C', 'K', 'V', 'I',
                                           'D', 'E', 'N', '\n'};
@@ -46,9 +51,10 @@ void identity_encode(const struct identity *id, uint8_t *out, size_t *size)
     size_t n = strnlen(id->membership, IDENTITY_MEMBERSHIP_MAX - 1);
     memset(out, 0, IDENTITY_FIXED_SIZE);
     byte_put(&w, identity_magic, sizeof identity_magic);
-    byte_put_u32(&w, id->history.name != 0 ? VERSION_HISTORY
-                     : id->has_batches     ? VERSION_BATCHES
-                                           : VERSION_PLAIN);
+    byte_put_u32(&w, id->history.name != 0  ? VERSION_HISTORY
+                     : id->has_large_frames ? VERSION_LARGE_FRAMES
+                     : id->has_batches      ? VERSION_BATCHES
+                                            : VERSION_PLAIN);
     byte_put_u32(&w, (uint32_t)n);
     byte_put(&w, id->cluster_id, sizeof id->cluster_id);
     byte_put_u64(&w, id->node_id);
@@ -97,7 +103,8 @@ int identity_decode(const void *data, size_t size, struct identity *out)
     memcpy(out->instance_id, instance_id, sizeof out->instance_id);
     memcpy(out->membership, membership, n);
     out->history = history;
-    out->has_batches = version == VERSION_BATCHES;
+    out->has_batches = version >= VERSION_BATCHES;
+    out->has_large_frames = version >= VERSION_LARGE_FRAMES;
     return 0;
 }
 

@@ -8,7 +8,8 @@
  * u64 XXH3-64 of everything before
  * history: u64 name | u64 restored_ms | u32 flags | u32 n | n * u64 founder
  * An identity without a name has no history, and is written as version 1.
- * Version 3 has the layout of version 1, and means has_batches. */
+ * Version 3 has the layout of version 1, and means has_batches. Version 4 also
+ * means has_large_frames. */
 #ifndef RAFTLOG_IDENTITY_H
 #define RAFTLOG_IDENTITY_H
 
@@ -20,7 +21,7 @@
 #include "util/file.h"
 
 enum {
-    IDENTITY_VERSION = 3,
+    IDENTITY_VERSION = 4,
     IDENTITY_CLUSTER_ID_SIZE = 16,
     IDENTITY_INSTANCE_ID_SIZE = 16,
     IDENTITY_MEMBERSHIP_MAX = 64 * 1024,
@@ -61,6 +62,9 @@ struct identity {
     /* Only in the embedded library, which has no history: the directory may
      * hold batches, and zero bytes in keys and values. */
     bool has_batches;
+    /* Its log may also hold compressed frames above FRAME_RAW_BYTES_PORTABLE.
+     */
+    bool has_large_frames;
 };
 
 /* out has IDENTITY_SIZE_MAX bytes, of which *size are used. */

@@ -323,6 +323,12 @@ bool raftlog_hard_state_durable(const struct raftlog *log)
     return log->hard.wanted.sequence == log->hard.durable_sequence;
 }
 
+void raftlog_set_compression_limit(struct raftlog *log, uint32_t bytes)
+{
+    assert(bytes <= FRAME_RAW_BYTES_MAX);
+    log->options.compressed_bytes_max = bytes;
+}
+
 void raftlog_set_compression(struct raftlog *log, bool compresses)
 {
     log->options.compresses = compresses;

@@ -77,9 +77,9 @@ struct raftlog_options {
      * persisted, under any policy. */
     uint64_t sync_kinds;
     bool compresses; /* see raftlog_set_compression */
-    /* Then also compress frames above 1 MiB of payload. That can block an
-     * append for long, and releases before 1.3 refuse those above 2 MiB. */
-    bool compresses_large;
+    /* See raftlog_set_compression_limit. 0: frames above 1 MiB of payload stay
+     * plain, because their compression can block an append for long. */
+    uint32_t compressed_bytes_max;
 };
 
 /* Largest payload of an entry. */
@@ -201,6 +201,10 @@ int raftlog_set_sync(struct raftlog *log,
  * a segment that was begun with compression, so a plain one may end early.
  * Such a segment has format version 3. */
 void raftlog_set_compression(struct raftlog *log, bool compresses);
+/* Compress frames with up to this size of records: FRAME_RAW_BYTES_PORTABLE or
+ * FRAME_RAW_BYTES_MAX. Only a single entry makes a larger one, which is plain.
+ */
+void raftlog_set_compression_limit(struct raftlog *log, uint32_t bytes);
 /* Write and sync all entries without delay. raftlog_durable_index reports the
  * progress. */
 void raftlog_force_sync(struct raftlog *log);

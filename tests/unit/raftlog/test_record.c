@@ -278,7 +278,7 @@ static void test_hardstate_golden_slot_is_version_2(void **state)
     assert_int_equal(back.data_loss_term, 10);
 }
 
-static void test_identity_golden_files_are_versions_1_to_3(void **state)
+static void test_identity_golden_files_are_versions_1_to_4(void **state)
 {
     struct identity *id = calloc(1, sizeof *id);
     uint8_t *data = malloc(IDENTITY_SIZE_MAX);
@@ -298,7 +298,13 @@ static void test_identity_golden_files_are_versions_1_to_3(void **state)
     golden_check(__FILE__, "raftlog-v3-identity", data, size);
     id->has_batches = false;
     assert_int_equal(identity_decode(data, size, id), 0);
-    assert_true(id->has_batches);
+    assert_true(id->has_batches && !id->has_large_frames);
+    id->has_large_frames = true;
+    identity_encode(id, data, &size);
+    golden_check(__FILE__, "raftlog-v4-identity", data, size);
+    id->has_batches = id->has_large_frames = false;
+    assert_int_equal(identity_decode(data, size, id), 0);
+    assert_true(id->has_batches && id->has_large_frames);
     id->history = (struct identity_history){5, 6, IDENTITY_RESTORED, 2, {3, 4}};
     identity_encode(id, data, &size);
     golden_check(__FILE__, "raftlog-v2-identity", data, size);
@@ -321,7 +327,7 @@ int main(void)
         cmocka_unit_test(test_hardstate_with_flipped_bit_is_rejected),
         cmocka_unit_test(test_record_golden_segment_is_version_2),
         cmocka_unit_test(test_hardstate_golden_slot_is_version_2),
-        cmocka_unit_test(test_identity_golden_files_are_versions_1_to_3),
+        cmocka_unit_test(test_identity_golden_files_are_versions_1_to_4),
     };
     return cmocka_run_group_tests_name("record", tests, NULL, NULL);
 }
