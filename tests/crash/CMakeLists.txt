@@ -119,16 +119,17 @@ target_link_libraries(test_persist_crash PRIVATE persist raftlog snapshot sim_di
 add_test(NAME crash/persist COMMAND test_persist_crash)
 set_tests_properties(crash/persist PROPERTIES LABELS crash TIMEOUT 300)
 
-add_executable(test_persist_full_disk test_persist_full_disk.c
-               ${CMAKE_SOURCE_DIR}/tests/lib/small_disk.c)
-target_link_libraries(test_persist_full_disk PRIVATE persist PkgConfig::CMOCKA)
-target_link_options(test_persist_full_disk PRIVATE LINKER:--wrap=file_free_bytes)
-if(CONCORDKV_SANITIZE STREQUAL thread) # all cases take minutes; scripts/stress runs them
-  set(full_disk_cases test_full_disk_*)
-endif()
-add_test(NAME crash/persist_full_disk COMMAND test_persist_full_disk ${full_disk_cases})
-set_tests_properties(crash/persist_full_disk PROPERTIES LABELS crash TIMEOUT 300
-                     SKIP_RETURN_CODE 77)
+# The library on a full disk. Under the thread sanitizer, those named library_* take minutes.
+add_library(full_disk OBJECT full_disk.c)
+target_link_libraries(full_disk PUBLIC persist PkgConfig::CMOCKA)
+target_link_options(full_disk INTERFACE LINKER:--wrap=file_free_bytes)
+foreach(name persist_full_disk library_reserve library_volume library_quota)
+  add_executable(test_${name} test_${name}.c ${CMAKE_SOURCE_DIR}/tests/lib/small_disk.c)
+  target_link_libraries(test_${name} PRIVATE full_disk)
+  add_test(NAME crash/${name} COMMAND test_${name})
+  set_tests_properties(crash/${name} PROPERTIES LABELS crash TIMEOUT 600
+                       SKIP_RETURN_CODE 77)
+endforeach()
 
 add_executable(test_salvage_library test_salvage_library.c)
 target_link_libraries(test_salvage_library PRIVATE cli_backup fault_file
@@ -155,7 +156,7 @@ set_tests_properties(crash/salvage_library crash/programs crash/programs_full_di
 
 # The longest start early, so that none runs alone at the end.
 set_tests_properties(crash/states/log crash/states/persist crash/inject/persist
-                     crash/persist crash/persist_full_disk PROPERTIES COST 50
+                     crash/persist crash/library_volume PROPERTIES COST 50
                      TIMEOUT 600)
 
 get_directory_property(tests TESTS)
