@@ -25,6 +25,9 @@ target_link_options(fault_call INTERFACE -Wl,--wrap=pread
 
 include(unit/unit.cmake)
 
+# The other tests are optimized, so their full debug information takes long to compile.
+add_compile_options($<$<CONFIG:Release>:-g1>)
+
 # Fuzz targets (tests/fuzz/fuzz.h), here with some thousand mutations of the golden files.
 set(fuzz_libs_access service_fixture)
 set(fuzz_libs_link_up service_fixture)
@@ -253,6 +256,7 @@ node_test(releases/names ${CMAKE_CURRENT_SOURCE_DIR}/releases/test_names.py
           $<TARGET_FILE:concordkv-check>)
 
 set_tests_properties(releases/data PROPERTIES COST 800)
+set_property(TEST releases/data APPEND PROPERTY ENVIRONMENT ${keep_memory})
 set_tests_properties(releases/data PROPERTIES TIMEOUT 1200) # it grows with each release
 
 # It runs in the machine of scripts/machine-check.
