@@ -11,6 +11,7 @@
 static void json_put_string(FILE *out, const char *data, size_t size)
 {
     static const char names[] = "\"\"\\\\\nn\rr\tt\bb\ff";
+    static const char hex[] = "0123456789abcdef";
     putc_unlocked('"', out);
     size_t run = 0;
     for (size_t i = 0; i < size; i++) {
@@ -26,11 +27,11 @@ static void json_put_string(FILE *out, const char *data, size_t size)
         while (names[at] != '\0' && names[at] != (char)c) {
             at += 2;
         }
+        char escape[] = {'\\', 'u', '0', '0', hex[c >> 4], hex[c & 15]};
         if (names[at] != '\0') {
-            fprintf(out, "\\%c", names[at + 1]);
-        } else {
-            fprintf(out, "\\u%04x", c);
+            escape[1] = names[at + 1];
         }
+        (void)fwrite_unlocked(escape, 1, names[at] != '\0' ? 2 : 6, out);
     }
     (void)fwrite_unlocked(data + run, 1, size - run, out);
     putc_unlocked('"', out);
