@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """`concordctl salvage` on the directories of a cluster. Arguments: concordctl concordkv."""
 import json
 import os
