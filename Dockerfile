@@ -7,30 +7,14 @@
 ARG BASE=debian:trixie-slim
 
 FROM ${BASE} AS build
-WORKDIR /src
-# On their own, so that a change of the sources does not install them again.
-COPY scripts/install-deps scripts/
-COPY scripts/internal/lib.sh scripts/internal/
-RUN scripts/install-deps build
-COPY . .
-# The optimization of a release, without the debug information that --strip would remove.
-RUN CFLAGS=-O2 cmake --preset release -B /build -DCMAKE_BUILD_TYPE=None \
-        -DBUILD_TESTING=OFF >/dev/null && \
-    cmake --build /build --target concordkv concordkv-gateway concordctl \
-        concordkv-bench concordkv-dropin && \
-    DESTDIR=/out cmake --install /build --prefix /usr --strip \
-        --component programs >/dev/null
-# COPY would keep the modes of the tree, which depend on the umask of its owner.
-RUN install -D -t /out/usr/libexec/concordkv scripts/internal/image-cli \
-        scripts/internal/image-health && \
-    install -D -m 644 -t /out/usr/share/doc/concordkv LICENSE
-# The packages of the libraries that the programs load: their names differ from
-# one Debian to the next.
-RUN ldd /out/usr/bin/* | awk '$2 == "=>" { print $3 }' | sort -u | \
-    xargs readlink -f | xargs dpkg-query -S | cut -d: -f1 | sort -u \
-    >/out/packages && cat /out/packages
 # By it scripts/cluster finds what earlier builds have left.
 LABEL concordkv.image=build
+# On their own, so that a change of the sources does not install them again.
+COPY scripts/install-deps /src/scripts/
+COPY scripts/internal/lib.sh /src/scripts/internal/
+RUN /src/scripts/install-deps build
+COPY . /src/
+RUN /src/scripts/internal/image-build
 
 FROM ${BASE} AS programs
 COPY --from=build /out/packages /tmp/packages

@@ -103,7 +103,8 @@ engine_start() {
 compose_require() {
     why=$(engine_missing)
     [ -z "$why" ] || die "$why"
-    if ! compose version >/dev/null 2>&1; then
+    # find_compose has tried the plugin.
+    if [ "$COMPOSE" = docker-compose ] && ! compose version >/dev/null 2>&1; then
         have apt-get || die "Docker Compose is missing; install the compose plugin of Docker"
         scripts/install-deps compose
         find_compose
@@ -139,8 +140,8 @@ build_progress() {
     begin=$(date +%s) shown=''
     while IFS= read -r line; do
         case $line in
-        *'RUN scripts/install-deps'*) now='installing the compiler' ;;
-        *'RUN cmake'*) now='compiling' ;;
+        *'RUN '*/install-deps*) now='installing the compiler' ;;
+        *'RUN '*/image-build*) now='compiling' ;;
         *'RUN apt-get'*) now='installing the libraries' ;;
         *'['[0-9]*/[0-9]*'] Building '*)
             count=${line%%] Building *}
