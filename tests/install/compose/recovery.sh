@@ -8,7 +8,9 @@ root=$(cd "$(dirname -- "$0")/../../.." && pwd)
 dir=$(mktemp -d)
 cd "$dir"
 cp -r "$root/scripts" "$root"/docker-compose.*.yml .
+# No script reads the result of a health check, and each one starts a process in a container.
 sed '/^    ports:/d; /^      - 127.0.0.1:/d
+    s/^x-node.*/&\n  healthcheck: {disable: true}/
     s/^x-environment.*/&\n  CONCORDKV_ELECTION_TIMEOUT_MS: 1000/' \
     "$root/docker-compose.yml" >docker-compose.yml
 unset COMPOSE_FILE CONCORDKV_FILES CONCORDKV_NODE_FLAGS
@@ -93,7 +95,11 @@ test_survivor_2_interrupted() {
     said 'into node2'
     rm -rf backups # of the cluster before the last salvage
     interrupt_at 'member promote'
-    at=2 && write && at=1
+    # As after an interruption between two commands of that call.
+    at=2
+    ok ctl member add node1:7379
+    write
+    at=1
     ok scripts/cluster salvage
 }
 
