@@ -11,7 +11,7 @@ target_link_libraries(redis_rates PRIVATE util PkgConfig::HIREDIS)
 
 # Load and faults on a cluster; the sources are in cluster/.
 layer(bench/cluster cli/cluster node/config)
-target_link_libraries(bench_cluster PUBLIC m)
+target_link_libraries(bench_cluster PUBLIC m PkgConfig::YAJL)
 add_executable(concordkv-bench cluster/main.c)
 target_link_libraries(concordkv-bench PRIVATE bench_cluster)
 add_library(sync_fault SHARED drivers/sync_fault.c)

@@ -259,6 +259,9 @@ int check_history(const struct history *h, struct check_report *report,
     int rc = 0;
 
     *report = (struct check_report){0};
+    if (jobs_count(h->jobs, &report->jobs) != 0) {
+        return err_set(info, ERR_NOMEM, "out of memory");
+    }
     for (size_t i = 0; i < h->n_ops && rc == 0;) {
         size_t n = history_key_size(h, i);
         rc = check_key(h, &h->ops[i], n, report, &first, info);

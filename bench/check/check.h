@@ -10,6 +10,7 @@ struct check_report {
     size_t n_wrong;     /* keys whose history is not linearizable */
     size_t n_undecided; /* keys where the search took too long */
     struct anomalies anomalies;
+    struct jobs_report jobs;
     /* Of the keys with only incr and get: the acknowledged increments, the sum
      * of their highest numbers, and the keys where these two differ. */
     uint64_t n_increments, n_counted;

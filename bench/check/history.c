@@ -203,12 +203,24 @@ static int take_times(const struct reader *r, const struct line *line,
     return 0;
 }
 
+static bool is_null(const struct token *t)
+{
+    return t->at != NULL && !t->string && is(t, "null");
+}
+
+static int need(const struct reader *r, const struct token *t, const char *what)
+{
+    return t->at == NULL || is_null(t)
+               ? err_set(r->info, ERR_INVALID, "line %zu: %s is missing",
+                         r->number, what)
+               : 0;
+}
+
 static int take_name(const struct reader *r, const struct token *t,
                      const char *what, int64_t *out)
 {
-    if (t->at == NULL || (!t->string && is(t, "null"))) {
-        return err_set(r->info, ERR_INVALID, "line %zu: %s is missing",
-                       r->number, what);
+    if (need(r, t, what) != 0) {
+        return ERR_INVALID;
     }
     *out = names_number(r->h->names, t->at, t->size);
     return *out < 0 ? err_set(r->info, ERR_NOMEM, "out of memory") : 0;
@@ -220,7 +232,7 @@ static int take_result(const struct reader *r, const struct line *line,
     const struct token *t = &line->result;
 
     if (op->kind == LINEAR_GET) {
-        op->absent = t->at != NULL && !t->string && is(t, "null");
+        op->absent = is_null(t);
         return op->absent ? 0 : take_name(r, t, "the result", &op->result);
     }
     if (op->kind == LINEAR_ADD) {
@@ -255,7 +267,7 @@ static int take_op(const struct reader *r, const struct line *line,
         i++;
     }
     if (i == sizeof kinds / sizeof *kinds) {
-        return fail(r, "op must be set, get, cas, incr or del");
+        return fail(r, "op must be set, get, cas, incr, del, push or pop");
     }
     out->op.kind = kinds[i].kind;
     out->op.argument = out->op.kind == LINEAR_ADD;
@@ -296,6 +308,51 @@ static int add_fault(const struct reader *r, const struct line *line)
     return rc;
 }
 
+static int count_outcome(const struct reader *r, const struct line *line)
+{
+    struct history *h = r->h;
+    size_t *n = is(&line->outcome, "ok")        ? &h->n_ok
+                : is(&line->outcome, "error")   ? &h->n_error
+                : is(&line->outcome, "unknown") ? &h->n_unknown
+                                                : NULL;
+
+    if (n == NULL) {
+        return fail(r, "outcome must be ok, error or unknown");
+    }
+    if (h->n_ok + h->n_unknown >= HISTORY_OPS_MAX && n != &h->n_error) {
+        return err_set(r->info, ERR_TOOBIG, "more than 50,000,000 operations");
+    }
+    ++*n;
+    return 0;
+}
+
+static int add_job(const struct reader *r, const struct line *line)
+{
+    struct jobs_request q = {.is_push = is(&line->op, "push"),
+                             .is_unknown = is(&line->outcome, "unknown"),
+                             .list = line->key.at,
+                             .list_size = line->key.size,
+                             .line = r->number};
+    const struct token *job = q.is_push ? &line->value : &line->result;
+    int rc = need(r, &line->key, "the key");
+
+    rc = rc != 0 ? rc : take_times(r, line, &q.start, &q.end);
+    rc = rc != 0 ? rc : count_outcome(r, line);
+    if (rc != 0 || is(&line->outcome, "error")) {
+        return rc;
+    }
+    if (q.is_push || (!q.is_unknown && !is_null(job))) {
+        rc = need(r, job, q.is_push ? "the value" : "the result");
+        q.job = job->at;
+        q.job_size = job->size;
+    }
+    if (rc == 0 && (rc = jobs_add(r->h->jobs, &q)) != 0) {
+        return rc == ERR_INVALID ? fail(r, "another push has the same job")
+                                 : err_set(r->info, rc, "out of memory");
+    }
+    return rc;
+}
+
 static int add_op(const struct reader *r, const struct line *line)
 {
     struct history *h = r->h;
@@ -305,32 +362,20 @@ static int add_op(const struct reader *r, const struct line *line)
 
     rc = rc != 0 ? rc : take_name(r, &line->key, "the key", &key);
     rc = rc != 0 ? rc : take_times(r, line, &op.start, &op.end);
+    rc = rc != 0 ? rc : count_outcome(r, line);
     if (rc != 0) {
         return rc;
     }
     op.key = (uint32_t)key;
     op.client = take_number(&line->client, 0, &client) ? (uint32_t)client : 0;
-    if (is(&line->outcome, "error")) {
-        h->n_error++;
-        return 0;
-    }
-    if (is(&line->outcome, "unknown")) {
-        h->n_unknown++;
-        if (op.op.kind == LINEAR_GET) {
-            return 0;
-        }
-    } else if (is(&line->outcome, "ok")) {
-        h->n_ok++;
+    if (is(&line->outcome, "ok")) {
         op.op.returned = 1; /* its place is not known yet */
         rc = take_result(r, line, &op.op);
-    } else {
-        rc = fail(r, "outcome must be ok, error or unknown");
+    } else if (is(&line->outcome, "error") || op.op.kind == LINEAR_GET) {
+        return 0;
     }
     if (rc != 0) {
         return rc;
-    }
-    if (h->n_ops >= HISTORY_OPS_MAX) {
-        return err_set(r->info, ERR_TOOBIG, "more than 50,000,000 operations");
     }
     if (array_reserve(&h->ops, &h->capacity, h->n_ops + 1, sizeof op) != 0) {
         return err_set(r->info, ERR_NOMEM, "out of memory");
@@ -491,8 +536,8 @@ int history_read(struct history *h, FILE *in, struct err_info *info)
     char *text = malloc(2 * HISTORY_LINE_MAX);
     int rc = 0;
 
-    *h = (struct history){.names = names_new()};
-    if (text == NULL || h->names == NULL) {
+    *h = (struct history){.names = names_new(), .jobs = jobs_new()};
+    if (text == NULL || h->names == NULL || h->jobs == NULL) {
         free(text);
         return err_set(info, ERR_NOMEM, "out of memory");
     }
@@ -505,7 +550,9 @@ int history_read(struct history *h, FILE *in, struct err_info *info)
             rc = parse(&r, at, &line);
             rc = rc != 0                 ? rc
                  : line.fault.at != NULL ? add_fault(&r, &line)
-                                         : add_op(&r, &line);
+                 : is(&line.op, "push") || is(&line.op, "pop")
+                     ? add_job(&r, &line)
+                     : add_op(&r, &line);
         }
     }
     if (rc == 0 && h->n_ok + h->n_error + h->n_unknown == 0) {
@@ -520,6 +567,7 @@ void history_free(struct history *h)
     free(h->ops);
     free(h->faults);
     names_free(h->names);
+    jobs_free(h->jobs);
 }
 
 char *history_show(const struct history *h, int64_t name,

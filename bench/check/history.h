@@ -6,15 +6,16 @@
  *    "outcome":"ok"}
  *   {"fault":"kill","node":2,"start":200,"end":200}
  *
- * op        set, get, cas, incr (by 1) or del
- * value     what set and cas write; no value may be written twice to a key
+ * op        set, get, cas, incr (by 1) or del; on a list, push or pop
+ * value     what set and cas write; no value may be written twice to a key.
+ *           Of push: the job, which no other push may have
  * expected  cas only: the value to replace
  * start     ns, one monotonic clock for all clients
  * end       ns: reply, or when the client gave up
  * outcome   ok; error: surely not executed; unknown: may take effect, also
  *           after `end`
  * result    get: the value, null without one; incr: the new number; cas: true
- * or false; del: true or false, if known
+ * or false; del: true or false, if known; pop: the job, null without one
  *
  * Keys begin absent. Other members are ignored. Strings are compared by
  * value, after their escapes are decoded. A file without an operation is not a
@@ -27,6 +28,7 @@
 #include <stdint.h>
 #include <stdio.h>
 
+#include "bench/check/jobs.h"
 #include "bench/check/linear.h"
 #include "util/err.h"
 
@@ -60,6 +62,7 @@ struct history {
     size_t n_faults, faults_capacity;
     size_t n_ok, n_error, n_unknown;
     struct names *names;
+    struct jobs *jobs; /* push and pop, which are not in ops */
 };
 
 /* Read all of `in`. Errors: ERR_INVALID, ERR_TOOBIG, ERR_IO, ERR_NOMEM. */

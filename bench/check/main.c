@@ -16,7 +16,8 @@ static const char help[] =
     "FILE is a history.jsonl of concordkv-bench; - is the standard input. The\n"
     "report says whether acknowledged writes were lost, increments applied\n"
     "twice, reads stale, and the history linearizable. It shows the few\n"
-    "operations of the first violation.\n"
+    "operations of the first violation. It also counts the jobs that were\n"
+    "lost, delivered twice or never pushed.\n"
     "\n"
     "options:\n"
     "  --exact     allow no unknown outcome, and expect each counter to equal\n"
@@ -25,9 +26,10 @@ static const char help[] =
     "  --version   print the version\n"
     "\n"
     "exit codes:\n"
-    "  1  the history is not linearizable, or with --exact not exact\n"
+    "  1  the history is not linearizable, or with --exact not exact; or a\n"
+    "     job was lost, delivered twice or never pushed\n"
     "  2  the command line or the file is invalid\n"
-    "  3  the check of a key took too many steps\n";
+    "  3  the check of a key took too many steps, or a list was not drained\n";
 
 static int check_file(FILE *in, bool json, bool exact)
 {
@@ -41,11 +43,12 @@ static int check_file(FILE *in, bool json, bool exact)
         fprintf(stderr, "concordkv-check: %s\n", info.message);
     } else {
         (json ? check_print_json : check_print)(&h, &report, exact, stdout);
-        bool is_wrong =
-            report.n_wrong > 0 || (exact && !check_is_exact(&h, &report));
-        code = is_wrong                 ? EXIT_WRONG
-               : report.n_undecided > 0 ? EXIT_UNDECIDED
-                                        : 0;
+        bool is_wrong = report.n_wrong > 0 || jobs_are_wrong(&report.jobs) ||
+                        (exact && !check_is_exact(&h, &report));
+        code = is_wrong ? EXIT_WRONG
+               : report.n_undecided > 0 || report.jobs.n_queued > 0
+                   ? EXIT_UNDECIDED
+                   : 0;
     }
     check_report_free(&report);
     history_free(&h);

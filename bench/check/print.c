@@ -94,22 +94,41 @@ static void print_violation(const struct history *h,
     }
 }
 
-void check_print(const struct history *h, const struct check_report *report,
-                 bool with_exact, FILE *out)
+static void print_jobs(const struct jobs_report *j, FILE *out)
+{
+    static const char *const labels[JOBS_VERDICTS] = {
+        "jobs lost", "jobs delivered twice", "jobs never pushed"};
+
+    fprintf(out, "jobs pushed                %" PRIu64 "\n", j->n_pushed);
+    for (int i = 0; i < JOBS_VERDICTS; i++) {
+        fprintf(out, "%-26s %" PRIu64, labels[i], j->n_wrong[i]);
+        if (j->lines[i] != 0) {
+            fprintf(out, ", such as that of line %zu", j->lines[i]);
+        }
+        fputc('\n', out);
+    }
+    if (j->n_unknown_pops > 0) {
+        fprintf(out,
+                "unknown pops               %" PRIu64 "\n"
+                "jobs of unknown pops       %" PRIu64 "\n",
+                j->n_unknown_pops, j->n_taken);
+    }
+    if (j->n_queued > 0) {
+        fprintf(out, "jobs not drained           %" PRIu64 "\n", j->n_queued);
+    }
+}
+
+static void print_keys(const struct check_report *report, FILE *out)
 {
     const struct anomalies *a = &report->anomalies;
 
     fprintf(out,
-            "%zu operations on %zu keys: %zu ok, %zu errors, %zu unknown; "
-            "%zu faults\n"
             "acknowledged writes lost   %" PRIu64 "\n"
             "increments applied twice   %" PRIu64 "\n"
             "stale reads                %" PRIu64 "\n"
             "values never written       %" PRIu64 "\n"
             "linearizable               %s",
-            h->n_ok + h->n_error + h->n_unknown, report->n_keys, h->n_ok,
-            h->n_error, h->n_unknown, h->n_faults, a->lost, a->duplicated,
-            a->stale, a->invented,
+            a->lost, a->duplicated, a->stale, a->invented,
             report->n_wrong > 0       ? "no"
             : report->n_undecided > 0 ? "undecided"
                                       : "yes");
@@ -120,6 +139,23 @@ void check_print(const struct history *h, const struct check_report *report,
         fprintf(out, "; %zu keys took too many steps", report->n_undecided);
     }
     fputc('\n', out);
+}
+
+void check_print(const struct history *h, const struct check_report *report,
+                 bool with_exact, FILE *out)
+{
+    fprintf(out,
+            "%zu operations on %zu keys: %zu ok, %zu errors, %zu unknown; "
+            "%zu faults\n",
+            h->n_ok + h->n_error + h->n_unknown,
+            report->n_keys + report->jobs.n_lists, h->n_ok, h->n_error,
+            h->n_unknown, h->n_faults);
+    if (report->n_keys > 0 || report->jobs.n_lists == 0) {
+        print_keys(report, out);
+    }
+    if (report->jobs.n_lists > 0) {
+        print_jobs(&report->jobs, out);
+    }
     if (with_exact) {
         fprintf(out,
                 "exact                      %s: %zu unknown; %" PRIu64
@@ -152,6 +188,17 @@ void check_print_json(const struct history *h,
         fprintf(out, "%s%zu", i == 0 ? "" : ",", report->violation[i]->line);
     }
     fputc(']', out);
+    if (report->jobs.n_lists > 0) {
+        const struct jobs_report *j = &report->jobs;
+        fprintf(out,
+                ",\"jobs\":{\"pushed\":%" PRIu64 ",\"lost\":%" PRIu64
+                ",\"delivered_twice\":%" PRIu64 ",\"never_pushed\":%" PRIu64
+                ",\"of_unknown_pops\":%" PRIu64 ",\"not_drained\":%" PRIu64
+                ",\"unknown_pops\":%" PRIu64 "}",
+                j->n_pushed, j->n_wrong[JOBS_LOST], j->n_wrong[JOBS_TWICE],
+                j->n_wrong[JOBS_INVENTED], j->n_taken, j->n_queued,
+                j->n_unknown_pops);
+    }
     if (with_exact) {
         fprintf(out,
                 ",\"exact\":%s,\"increments\":%" PRIu64 ",\"counted\":%" PRIu64,

@@ -3,8 +3,7 @@
  *
  * A few faults have a label each. Many have a letter for their kind, which a
  * key explains, and the run is cut into rows of at most ROW_FAULTS_MAX. Each
- * point represents 1/POINTS of its row, at least 10 ms. Colors have enough
- * contrast on white and on black. */
+ * point represents 1/POINTS of its row, at least 10 ms. */
 #include <inttypes.h>
 #include <math.h>
 #include <stdlib.h>
@@ -12,16 +11,16 @@
 
 #include "bench/cluster/recovery.h"
 #include "bench/cluster/report.h"
+#include "bench/cluster/svg.h"
 
 /* Positions in a row count from the top of its rate panel. */
 enum {
     POINTS = 180,
-    WIDTH = 720, /* narrow, so that the text is readable on a phone */
+    WIDTH = SVG_WIDTH,
     LEFT = 76,
-    RIGHT = 24,
+    RIGHT = SVG_MARGIN,
     PLOT_WIDTH = WIDTH - LEFT - RIGHT,
-    TITLE_HEIGHT = 22,
-    LEGEND_HEIGHT = 19,
+    LEGEND_HEIGHT = SVG_LINE_HEIGHT,
     RATE_BOTTOM = 130,
     LATENCY_TOP = 176,
     LATENCY_BOTTOM = 276,
@@ -62,7 +61,6 @@ struct chart {
     bool has_recoveries;
     bool has_letters; /* instead of labels */
     int label_width, label_height;
-    unsigned worst; /* the fault with the longest wait */
 };
 
 static const struct {
@@ -135,16 +133,16 @@ static char letter_of(const struct chart *c, unsigned fault)
     return letters[2 * i + fault_has_missed(f)];
 }
 
-static const char *wait_of(const struct chart *c, unsigned fault,
-                           char out[LABEL_MAX])
+/* With the digits of the report's text. */
+static const char *outage_of(const struct chart *c, unsigned fault,
+                             char out[LABEL_MAX])
 {
-    uint64_t ns = c->report->wait_ns[fault];
-    (void)snprintf(out, LABEL_MAX, "%.*f ms", ns < 10 * NS_PER_MS,
-                   (double)ns / 1e6);
+    (void)snprintf(out, LABEL_MAX, "%.1f ms",
+                   (double)report_outages(c->report)->outage[fault] / 1e6);
     return out;
 }
 
-/* The lines of a fault's label: its name, the longest wait, and the time of the
+/* The lines of a fault's label: its name, its outage, and the time of the
  * recovery if that is shown. */
 struct label {
     char lines[LABEL_LINES_MAX][LABEL_MAX];
@@ -163,8 +161,8 @@ static struct label label_of(const struct chart *c, unsigned fault)
     bool is_long = ns >= NS_PER_S;
     (void)snprintf(l.lines[0], LABEL_MAX, "%s",
                    text_of(faults_at(fault), text));
-    (void)snprintf(l.lines[1], LABEL_MAX, "wait %.32s",
-                   wait_of(c, fault, text));
+    (void)snprintf(l.lines[1], LABEL_MAX, "outage %.32s",
+                   outage_of(c, fault, text));
     if (!report_shows_recovery(c->report, fault)) {
         l.lines[2][0] = '\0';
     } else if (ns == NEVER) {
@@ -537,56 +535,39 @@ static void draw_logs(const struct chart *c, const struct row *row, FILE *out)
     }
 }
 
-static void draw_start(int height, FILE *out)
-{
-    (void)fprintf(
-        out,
-        "<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"0 0 %d %d\" "
-        "font-family=\"sans-serif\" font-size=\"14\" fill=\"#7a7f87\">\n"
-        "<title>Throughput and latency while nodes fail</title>\n"
-        "<style>path{fill:none;stroke-width:1.5}.grid{stroke:#7a7f87;"
-        "stroke-width:.4}.fault{fill:#e5534b;fill-opacity:.18}"
-        ".pointer{stroke:#e5534b;stroke-width:.6}"
-        ".name,.key{fill:#e5534b;font-weight:bold}.rate{fill:#2f81f7;fill-"
-        "opacity:"
-        ".7}.cut{fill:#2f81f7}.p99{stroke:#2f81f7}.p50{stroke:#7a7f87}"
-        ".log{fill:#8957e5}"
-        ".covered{fill:#7a7f87;fill-opacity:.3}"
-        ".snapshot{fill:#2da44e;fill-opacity:.3}"
-        ".level{stroke:#c26a00;stroke-dasharray:4 3}circle,.warning{fill:"
-        "#c26a00}</style>\n",
-        WIDTH, height);
-}
+static const char style[] =
+    ".fault{fill:#e5534b;fill-opacity:.18}"
+    ".pointer{stroke:#e5534b;stroke-width:.6}"
+    ".name,.key{fill:#e5534b;font-weight:bold}"
+    ".rate{fill:#2f81f7;fill-opacity:.7}.cut{fill:#2f81f7}"
+    ".p99{stroke:#2f81f7}.p50{stroke:#7a7f87}.log{fill:#8957e5}"
+    ".covered{fill:#7a7f87;fill-opacity:.3}"
+    ".snapshot{fill:#2da44e;fill-opacity:.3}"
+    ".level{stroke:#c26a00;stroke-dasharray:4 3}circle{fill:#c26a00}";
 
 /* Each of the following functions draws below *y, and moves it down. */
 
 static void draw_titles(const struct chart *c, int *y, FILE *out)
 {
-    char name[LABEL_MAX], wait[LABEL_MAX];
-    const struct report *r = c->report;
-    (void)fprintf(out,
-                  "<g font-size=\"18\" font-weight=\"bold\"><text x=\"%d\" "
-                  "y=\"%d\">%s</text>\n",
-                  LEFT, *y += TITLE_HEIGHT, report_verdict(r));
-    if (faults_count() > 0) {
-        (void)fprintf(out,
-                      "<text x=\"%d\" y=\"%d\">Longest wait: %s (%s)</text>",
-                      LEFT, *y += TITLE_HEIGHT, wait_of(c, c->worst, wait),
-                      text_of(faults_at(c->worst), name));
-    }
-    (void)fputs("</g>\n", out);
-}
-
-/* The title is enough if no stop was longer than its wait. */
-static void draw_stop(const struct chart *c, int *y, FILE *out)
-{
+    char name[LABEL_MAX], outage[LABEL_MAX];
     const struct report *r = c->report;
     const struct report_gaps *g = report_outages(r);
-    if (g->stop_ns > r->wait_ns[c->worst]) {
+    unsigned worst = faults_count() > 0 ? report_worst_fault(r) : 0;
+    report_print_heading(r, svg_begin_lines());
+    svg_end_lines(LEFT, y, SVG_PLAIN, out);
+    *y += 6;
+    svg_paragraph(LEFT, y, SVG_TITLE, report_verdict(r), out);
+    if (faults_count() > 0) {
+        (void)fprintf(svg_begin_lines(), "Longest outage: %s (%s)",
+                      outage_of(c, worst, outage),
+                      text_of(faults_at(worst), name));
+        svg_end_lines(LEFT, y, SVG_TITLE, out);
+    }
+    if (g->stop_ns > g->outage[worst]) {
         (void)fprintf(out,
                       "<text x=\"%d\" y=\"%d\">Longest stop of the run: %.1f "
-                      "ms, at %.1f s</text>\n",
-                      LEFT, *y += TITLE_HEIGHT, (double)g->stop_ns / 1e6,
+                      "ms, at %.2f s</text>\n",
+                      LEFT, *y += SVG_TITLE_HEIGHT, (double)g->stop_ns / 1e6,
                       (double)(g->stop_from - r->begin) / 1e9);
     }
 }
@@ -594,12 +575,12 @@ static void draw_stop(const struct chart *c, int *y, FILE *out)
 /* Explain a letter, if a fault has it. */
 static void draw_key(const struct chart *c, char letter, int *y, FILE *out)
 {
-    const uint64_t *waits = c->report->wait_ns;
-    char name[LABEL_MAX], wait[LABEL_MAX];
+    const uint64_t *outages = report_outages(c->report)->outage;
+    char name[LABEL_MAX], outage[LABEL_MAX];
     unsigned n = 0, worst = 0;
     for (unsigned i = 0; i < faults_count(); i++) {
         if (letter_of(c, i) == letter &&
-            (n++ == 0 || waits[i] > waits[worst])) {
+            (n++ == 0 || outages[i] > outages[worst])) {
             worst = i;
         }
     }
@@ -609,44 +590,33 @@ static void draw_key(const struct chart *c, char letter, int *y, FILE *out)
                       "%s</tspan>, %u %s %s</text>\n",
                       LEFT, *y += LEGEND_HEIGHT, letter,
                       text_of(faults_at(worst), name), n,
-                      n > 1 ? "times, longest wait" : "time, wait",
-                      wait_of(c, worst, wait));
+                      n > 1 ? "times, longest outage" : "time, outage",
+                      outage_of(c, worst, outage));
     }
 }
 
 static void draw_results(const struct report *r, int *y, FILE *out)
 {
-    char line[REPORT_LINE_MAX];
     uint64_t n_failed =
         r->outcomes[OUTCOME_ERROR] + r->outcomes[OUTCOME_UNKNOWN];
     (void)fprintf(out,
                   "<text%s x=\"%d\" y=\"%d\">Failed requests: %" PRIu64
                   " of %" PRIu64 "</text>\n",
                   n_failed > 0 ? " class=\"warning\" font-weight=\"bold\"" : "",
-                  LEFT, *y += TITLE_HEIGHT, n_failed,
+                  LEFT, *y += SVG_TITLE_HEIGHT, n_failed,
                   n_failed + r->outcomes[OUTCOME_OK]);
-    if (report_backlog(r, line) != NULL) {
-        /* It is too long for one line, so it is split at a space. */
-        int n = (int)(strchr(line + strlen(line) / 2, ' ') - line);
-        (void)fprintf(
-            out,
-            "<g class=\"warning\" font-weight=\"bold\"><text x=\"%d\" "
-            "y=\"%d\">Warning: %.*s</text><text x=\"%d\" "
-            "y=\"%d\">%s</text></g>\n",
-            LEFT, *y + LEGEND_HEIGHT, n, line, LEFT, *y + 2 * LEGEND_HEIGHT,
-            line + n + 1);
-        *y += 2 * LEGEND_HEIGHT;
-    }
+    report_print_losses(r, svg_begin_lines());
+    svg_end_lines(LEFT, y, r->is_valid ? SVG_PLAIN : SVG_WARNING, out);
+    report_print_backlog(r, svg_begin_lines());
+    svg_end_lines(LEFT, y, SVG_WARNING, out);
     *y += 6;
 }
 
 /* Draw a square of this class, and begin the text to its right. */
 static void begin_legend(const char *class_name, int y, FILE *out)
 {
-    (void)fprintf(
-        out,
-        "<path class=\"%s\" d=\"M%d %dh12v-12h-12z\"/><text x=\"%d\" y=\"%d\">",
-        class_name, LEFT, y + 1, LEFT + 20, y);
+    svg_square(class_name, LEFT, y, out);
+    (void)fprintf(out, "<text x=\"%d\" y=\"%d\">", LEFT + 20, y);
 }
 
 static void draw_legend(const struct chart *c, int *y, FILE *out)
@@ -664,9 +634,10 @@ static void draw_legend(const struct chart *c, int *y, FILE *out)
     }
     if (faults_count() > 0) {
         begin_legend("fault", *y += LEGEND_HEIGHT, out);
-        (void)fputs("One node is away or impaired. Wait: the longest that a "
-                    "client waits for success</text>\n",
-                    out);
+        (void)fprintf(out,
+                      "One node is away or impaired. Outage: no client "
+                      "completes a %s</text>\n",
+                      c->report->has_writes ? "write" : "read");
     }
     if (c->report->storage->n_snapshots > 0) {
         begin_legend("snapshot", *y += LEGEND_HEIGHT, out);
@@ -717,33 +688,6 @@ static void draw_row(const struct chart *c, const struct row *row, int *y,
     *y += c->bottom + AXIS_HEIGHT;
 }
 
-/* Return the elements of the chart, which the caller frees, and their height.
- */
-static char *make_body(const struct chart *c, int *height)
-{
-    char *text = NULL;
-    size_t size;
-    FILE *out = open_memstream(&text, &size);
-    if (out == NULL) {
-        die("no memory for the chart");
-    }
-    *height = 0;
-    draw_titles(c, height, out);
-    draw_stop(c, height, out);
-    draw_results(c->report, height, out);
-    for (const char *at = letters; c->has_letters && *at != '\0'; at++) {
-        draw_key(c, *at, height, out);
-    }
-    for (unsigned i = 0; i < c->n_rows; i++) {
-        draw_row(c, &c->rows[i], height, out);
-    }
-    draw_legend(c, height, out);
-    if (fclose(out) != 0) {
-        die("no memory for the chart");
-    }
-    return text;
-}
-
 void report_draw(const struct report *r, const struct history *h, FILE *out)
 {
     struct chart c = {.report = r, .latency_max_ms = 10};
@@ -752,16 +696,19 @@ void report_draw(const struct report *r, const struct history *h, FILE *out)
     c.log_max_mib = round_up((double)storage_log_peak(r->storage) / (1 << 20));
     c.bottom = c.log_max_mib > 0 ? LOG_TOP + (int)r->storage->n_nodes * LOG_STEP
                                  : LATENCY_BOTTOM;
-    for (unsigned i = 1; i < faults_count(); i++) {
-        c.worst = r->wait_ns[i] > r->wait_ns[c.worst] ? i : c.worst;
-    }
     make_rows(&c, h);
     measure_labels(&c);
-    int height;
-    char *body = make_body(&c, &height);
-    draw_start(height, out);
-    (void)fputs(body, out);
-    free(body);
-    (void)fputs("</svg>\n", out);
+    struct svg s;
+    svg_open(&s);
+    draw_titles(&c, &s.y, s.out);
+    draw_results(r, &s.y, s.out);
+    for (const char *at = letters; c.has_letters && *at != '\0'; at++) {
+        draw_key(&c, *at, &s.y, s.out);
+    }
+    for (unsigned i = 0; i < c.n_rows; i++) {
+        draw_row(&c, &c.rows[i], &s.y, s.out);
+    }
+    draw_legend(&c, &s.y, s.out);
+    svg_close(&s, "Throughput and latency while nodes fail", style, out);
     free(c.rows);
 }

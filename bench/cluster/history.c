@@ -11,7 +11,8 @@
 
 enum { CHUNK_OPS = 1 << 15 };
 
-const char *const op_names[OP_KINDS] = {"get", "set", "cas", "incr", "del"};
+const char *const op_names[OP_KINDS] = {"get", "set",  "cas", "incr",
+                                        "del", "push", "pop"};
 const char *const outcome_names[OUTCOMES] = {"ok", "error", "unknown"};
 
 static char key_prefix[KEY_PREFIX_MAX + 16];
@@ -62,8 +63,10 @@ bool name_is_plain(const char *name, size_t size)
 size_t key_name(char *out, uint32_t key)
 {
     return (size_t)snprintf(out, KEY_NAME_MAX, "%s%c%" PRIu32, key_prefix,
-                            (key & KEY_COUNTER) != 0 ? 'c' : 'k',
-                            key & ~KEY_COUNTER);
+                            (key & KEY_COUNTER) != 0 ? 'c'
+                            : (key & KEY_LIST) != 0  ? 'q'
+                                                     : 'k',
+                            key & ~(KEY_COUNTER | KEY_LIST));
 }
 
 static void print_value(FILE *out, const char *name, uint64_t value)
@@ -83,7 +86,7 @@ void history_print(FILE *out, const struct op *op)
     key_name(key, op->key);
     (void)fprintf(out, "{\"client\":%u,\"op\":\"%s\",\"key\":\"%s\"",
                   (unsigned)op->client, op_names[op->kind], key);
-    if (op->kind == OP_SET || op->kind == OP_CAS) {
+    if (op_has_value(op)) {
         print_value(out, "value", op->value);
     }
     if (op->kind == OP_CAS) {
@@ -92,7 +95,8 @@ void history_print(FILE *out, const struct op *op)
     (void)fprintf(
         out, ",\"start\":%" PRIu64 ",\"end\":%" PRIu64 ",\"outcome\":\"%s\"",
         op->start, op->end, outcome_names[op->outcome]);
-    if (op->outcome == OUTCOME_OK && op->kind == OP_GET) {
+    if (op->outcome == OUTCOME_OK &&
+        (op->kind == OP_GET || op->kind == OP_POP)) {
         print_value(out, "result", op->result);
     } else if (op->outcome == OUTCOME_OK && op->kind == OP_CAS) {
         (void)fprintf(out, ",\"result\":%s", op->result ? "true" : "false");

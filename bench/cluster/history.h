@@ -7,12 +7,21 @@
 #include <stdint.h>
 #include <stdio.h>
 
-enum op_kind { OP_GET, OP_SET, OP_CAS, OP_INCR, OP_DEL, OP_KINDS };
+enum op_kind {
+    OP_GET,
+    OP_SET,
+    OP_CAS,
+    OP_INCR,
+    OP_DEL,
+    OP_PUSH,
+    OP_POP,
+    OP_KINDS
+};
 enum outcome { OUTCOME_OK, OUTCOME_ERROR, OUTCOME_UNKNOWN, OUTCOMES };
 
 enum {
     HISTORY_KEYS_MAX = 10 * 1000 * 1000,
-    HISTORY_MEASURED_MAX = 20 * 1000 * 1000, /* 1.1 GB; then the run ends */
+    HISTORY_MEASURED_MAX = 20 * 1000 * 1000, /* then the run fails */
     /* With the warm-up, and the first write and last read of each key. */
     HISTORY_OPS_MAX = 50 * 1000 * 1000,
     /* Values that are no number written by this run. */
@@ -25,9 +34,9 @@ enum {
 struct op {
     uint64_t start, end; /* now_ns() */
     uint64_t value;      /* written */
-    uint64_t result;     /* read; number after OP_INCR; cas: 0 or 1 */
+    uint64_t result;     /* read or popped; number after OP_INCR; cas: 0 or 1 */
     uint32_t expected;   /* OP_CAS */
-    uint32_t key;        /* counters: see history_is_counter */
+    uint32_t key;        /* see KEY_COUNTER and KEY_LIST */
     uint32_t wait_us;    /* from the intended start to the start */
     uint16_t client;
     uint8_t kind, outcome; /* enum op_kind, enum outcome */
@@ -41,8 +50,9 @@ struct history {
 /* The result of a request that got an error reply or timed out. */
 enum { RESULT_REFUSED = 1 };
 
-/* Keys of counters have this bit. */
+/* Keys of counters and of lists have these bits. */
 #define KEY_COUNTER UINT32_C(0x80000000)
+#define KEY_LIST UINT32_C(0x40000000)
 
 extern const char *const op_names[OP_KINDS];
 extern const char *const outcome_names[OUTCOMES];
@@ -52,6 +62,10 @@ const struct op *history_at(const struct history *h, size_t i);
 static inline bool op_is_write(const struct op *op)
 {
     return op->kind != OP_GET;
+}
+static inline bool op_has_value(const struct op *op)
+{
+    return op->kind == OP_SET || op->kind == OP_CAS || op->kind == OP_PUSH;
 }
 /* From the intended start to the end. */
 static inline uint64_t op_latency_ns(const struct op *op)

@@ -11,6 +11,7 @@
 #include "bench/cluster/pick.h"
 #include "bench/cluster/reply.h"
 #include "bench/cluster/values.h"
+#include "util/number.h"
 
 enum {
     INPUT_BYTES = 256 * 1024,
@@ -50,6 +51,9 @@ static struct {
     uint32_t next_key;                 /* of LOAD_FILL and LOAD_READ_ALL */
     uint32_t unread[LOAD_CLIENTS_MAX]; /* keys whose last read failed */
     unsigned n_unread;
+    uint64_t n_pushes, n_delivered;
+    bool is_empty[LOAD_LISTS]; /* as LOAD_DRAIN has found */
+    unsigned next_list;
     uint64_t next_value;
     uint64_t *last_values; /* of each key, as far as known */
     double next_start_ns;  /* intended, with a rate */
@@ -71,6 +75,18 @@ static char input[INPUT_BYTES];
 static uint32_t count_filled(const struct load_options *o)
 {
     return o->n_keys + o->n_idle_keys;
+}
+
+/* The keys of LOAD_READ_ALL: all but the lists. */
+static uint32_t count_read(const struct load_options *o)
+{
+    return count_filled(o) + (o->mix[OP_INCR] > 0 ? o->n_keys : 0);
+}
+
+/* The bound ends the drain of a server that invents jobs without end. */
+static bool must_drain(void)
+{
+    return !load_is_drained() && load.n_delivered < 2 * load.n_pushes + 1000;
 }
 
 /* Requests per second in this phase; 0: closed loop. */
@@ -128,11 +144,10 @@ static void put_request(struct connection *c, const struct op *op)
     static const struct {
         const char *name;
         int n_words;
-    } commands[OP_KINDS] = {{"$3\r\nGET\r\n", 2},
-                            {"$3\r\nSET\r\n", 3},
-                            {"$3\r\nSET\r\n", 5},
-                            {"$4\r\nINCR\r\n", 2},
-                            {"$3\r\nDEL\r\n", 2}};
+    } commands[OP_KINDS] = {{"$3\r\nGET\r\n", 2}, {"$3\r\nSET\r\n", 3},
+                            {"$3\r\nSET\r\n", 5}, {"$4\r\nINCR\r\n", 2},
+                            {"$3\r\nDEL\r\n", 2}, {"$5\r\nRPUSH\r\n", 3},
+                            {"$4\r\nLPOP\r\n", 2}};
     bool has_token = load.options.retry == LOAD_RETRY_ONCE && op_is_write(op);
     int n_words = commands[op->kind].n_words + (has_token ? 2 : 0);
     char key[KEY_NAME_MAX], head[] = {'*', (char)('0' + n_words), '\r', '\n'};
@@ -142,7 +157,7 @@ static void put_request(struct connection *c, const struct op *op)
     }
     put(c, commands[op->kind].name, strlen(commands[op->kind].name));
     put_string(c, key, key_name(key, op->key));
-    if (op->kind == OP_SET || op->kind == OP_CAS) {
+    if (op_has_value(op)) {
         put_value(c, op->value);
     }
     if (op->kind == OP_CAS) {
@@ -158,18 +173,26 @@ static bool choose(struct op *op)
     memset(op, 0, sizeof *op);
     if (load.phase == LOAD_MIX) {
         op->kind = (uint8_t)pick_kind();
-        op->key = pick_key();
+        op->key = op->kind == OP_PUSH || op->kind == OP_POP
+                      ? pick_below(LOAD_LISTS) | KEY_LIST
+                      : pick_key();
+        load.n_pushes += op->kind == OP_PUSH;
         if (op->kind == OP_INCR || (op->kind == OP_GET && pick_counter())) {
             op->key |= KEY_COUNTER;
         }
     } else if (load.phase == LOAD_FILL && load.next_key < count_filled(o)) {
         op->kind = OP_SET;
         op->key = load.next_key++;
+    } else if (load.phase == LOAD_DRAIN && must_drain()) {
+        do {
+            load.next_list = (load.next_list + 1) % LOAD_LISTS;
+        } while (load.is_empty[load.next_list]);
+        op->kind = OP_POP;
+        op->key = load.next_list | KEY_LIST;
     } else if (load.n_unread > 0) {
         op->kind = OP_GET;
         op->key = load.unread[--load.n_unread];
-    } else if (load.phase == LOAD_READ_ALL &&
-               load.next_key < load_count_keys(o)) {
+    } else if (load.phase == LOAD_READ_ALL && load.next_key < count_read(o)) {
         op->kind = OP_GET;
         op->key = load_key_at(o, load.next_key++);
     } else {
@@ -179,7 +202,7 @@ static bool choose(struct op *op)
         op->expected = (uint32_t)load.last_values[op->key];
         op->kind = op->expected == VALUE_MISSING ? OP_SET : OP_CAS;
     }
-    if (op->kind == OP_SET || op->kind == OP_CAS) {
+    if (op_has_value(op)) {
         op->value = load.next_value++;
     }
     return true;
@@ -334,8 +357,10 @@ static uint64_t read_value(const struct op *op, const struct reply *r)
     if ((op->key & KEY_COUNTER) != 0) {
         return *end == '\0' ? value : VALUE_INVALID;
     }
-    return *end == ':' && r->size == value_size(value, digits) ? value
-                                                               : VALUE_INVALID;
+    return *end == ':' && value != VALUE_MISSING &&
+                   r->size == value_size(value, digits)
+               ? value
+               : VALUE_INVALID;
 }
 
 static bool has_code(const struct reply *r, const char *code)
@@ -380,12 +405,17 @@ static bool take_reply(struct connection *c, uint64_t now)
     }
     if (op->kind == OP_GET) {
         op->result = read_value(op, r);
+    } else if (op->kind == OP_POP) {
+        op->result = read_value(op, r);
+        load.n_delivered += !r->is_null;
+        load.is_empty[op->key & ~KEY_LIST] |=
+            r->is_null && load.phase == LOAD_DRAIN;
     } else if (op->kind == OP_CAS) {
         op->result = !r->is_null;
     } else {
         op->result = strtoull(r->text, NULL, 10);
     }
-    if ((op->key & KEY_COUNTER) == 0) {
+    if ((op->key & (KEY_COUNTER | KEY_LIST)) == 0) {
         uint64_t *last = &load.last_values[op->key];
         *last = op->kind == OP_GET                     ? op->result
                 : op->kind == OP_DEL                   ? VALUE_MISSING
@@ -544,12 +574,32 @@ void load_begin(enum load_phase phase)
 
 bool load_is_done(void)
 {
-    uint32_t n_keys = load.phase == LOAD_READ_ALL
-                          ? load_count_keys(&load.options)
-                          : count_filled(&load.options);
+    uint32_t n_keys = load.phase == LOAD_READ_ALL ? count_read(&load.options)
+                                                  : count_filled(&load.options);
     return load.phase != LOAD_MIX && load.n_in_flight == 0 &&
            load.n_unread == 0 &&
-           (load.phase == LOAD_STOP || load.next_key >= n_keys);
+           (load.phase == LOAD_DRAIN
+                ? !must_drain()
+                : load.phase == LOAD_STOP || load.next_key >= n_keys);
+}
+
+void load_abandon(void)
+{
+    load.phase = LOAD_STOP;
+    load.options.retry = LOAD_RETRY_NONE;
+    for (unsigned i = 0; i < load.options.n_connections; i++) {
+        close_connection(&load.connections[i], now_ns());
+    }
+}
+
+bool load_is_drained(void)
+{
+    return memchr(load.is_empty, false, sizeof load.is_empty) == NULL;
+}
+
+uint64_t load_count_queued(void)
+{
+    return number_excess(load.n_pushes, load.n_delivered);
 }
 
 void load_set_leader(unsigned node)
@@ -601,19 +651,26 @@ const char *load_first_error(void)
 bool load_has_writes(const struct load_options *options)
 {
     const unsigned *mix = options->mix;
-    return mix[OP_SET] + mix[OP_CAS] + mix[OP_INCR] + mix[OP_DEL] > 0;
+    return mix[OP_SET] + mix[OP_CAS] + mix[OP_INCR] + mix[OP_DEL] > 0 ||
+           load_has_jobs(options);
+}
+
+bool load_has_jobs(const struct load_options *options)
+{
+    return options->mix[OP_PUSH] + options->mix[OP_POP] > 0;
 }
 
 uint32_t load_count_keys(const struct load_options *options)
 {
-    return count_filled(options) +
-           (options->mix[OP_INCR] > 0 ? options->n_keys : 0);
+    return count_read(options) + (load_has_jobs(options) ? LOAD_LISTS : 0);
 }
 
 uint32_t load_key_at(const struct load_options *options, uint32_t i)
 {
-    uint32_t n = count_filled(options);
-    return i < n ? i : (i - n) | KEY_COUNTER;
+    uint32_t n_filled = count_filled(options), n_read = count_read(options);
+    return i < n_filled ? i
+           : i < n_read ? (i - n_filled) | KEY_COUNTER
+                        : (i - n_read) | KEY_LIST;
 }
 
 void load_open(const struct load_options *options,
@@ -625,7 +682,8 @@ void load_open(const struct load_options *options,
     load.history = history;
     load.next_value = VALUE_FIRST;
     load.connections = calloc(n, sizeof *load.connections);
-    load.last_values = calloc(count_filled(options), sizeof *load.last_values);
+    load.last_values =
+        calloc(count_filled(options) + 1, sizeof *load.last_values);
     load.phase = LOAD_STOP;
     if (load.connections == NULL || load.last_values == NULL) {
         die("no memory for %u connections", n);

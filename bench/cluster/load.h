@@ -23,6 +23,7 @@ enum {
     LOAD_CONNECTIONS_MAX = 4096,
     LOAD_PIPELINE_MAX = 4096,
     LOAD_CLIENTS_MAX = UINT16_MAX, /* connections times pipeline */
+    LOAD_LISTS = 4,                /* of jobs */
     LOAD_VALUE_MAX = 1 << 20
 };
 
@@ -34,7 +35,7 @@ enum load_retry {
 
 struct load_options {
     double rate;         /* requests per second; 0: closed loop */
-    unsigned setup_rate; /* the same for LOAD_FILL and LOAD_READ_ALL */
+    unsigned setup_rate; /* the same for the other phases */
     unsigned n_connections;
     unsigned pipeline; /* requests in flight on each connection */
     unsigned mix[OP_KINDS];
@@ -56,6 +57,7 @@ enum load_phase {
     LOAD_FILL,     /* write each key once */
     LOAD_MIX,      /* the requests of the options */
     LOAD_READ_ALL, /* read each key until that succeeds */
+    LOAD_DRAIN,    /* pop until each list is empty; only after LOAD_STOP */
     LOAD_STOP      /* only wait for replies */
 };
 
@@ -67,6 +69,8 @@ void load_begin(enum load_phase phase);
 uint64_t load_step(uint64_t now);
 /* Whether all requests of the phase have ended; never for LOAD_MIX. */
 bool load_is_done(void);
+/* End the requests in flight as if their connections were lost. */
+void load_abandon(void);
 /* For leader_only. */
 void load_set_leader(unsigned node);
 void load_balance(void);
@@ -80,13 +84,19 @@ bool load_may_have_written(void);
 bool load_has_abandoned_writes(void);
 /* Whether stops_when_full has ended LOAD_FILL. */
 bool load_is_full(void);
+/* Whether LOAD_DRAIN has found every list empty. It gives up if the lists
+ * deliver far more jobs than were pushed. */
+bool load_is_drained(void);
+/* How many pops LOAD_DRAIN would need now, at most, on a correct server. */
+uint64_t load_count_queued(void);
 /* How often a write was sent again. */
 uint64_t load_count_retries(void);
 /* The first error reply, escaped; NULL: none. */
 const char *load_first_error(void);
 
 bool load_has_writes(const struct load_options *options);
-/* All keys that a load can use, counters included. */
+bool load_has_jobs(const struct load_options *options);
+/* All keys that a load can use, counters and lists included. */
 uint32_t load_count_keys(const struct load_options *options);
 uint32_t load_key_at(const struct load_options *options, uint32_t i);
 

@@ -8,6 +8,7 @@
 #include <sys/random.h>
 
 #include "bench/cluster/changes.h"
+#include "bench/cluster/compare.h"
 #include "bench/cluster/driver.h"
 #include "bench/cluster/link.h"
 #include "bench/cluster/live.h"
@@ -16,7 +17,6 @@
 #include "bench/cluster/target.h"
 #include "bench/cluster/variables.h"
 #include "cli/output/clock.h"
-#include "util/number.h"
 #include "util/password.h"
 
 enum { EXIT_WRONG = 1, EXIT_FAILED, EXIT_REFUSED };
@@ -73,7 +73,7 @@ static void announce_setup(void)
     const struct load_options *o = &options.load;
     double rate = o->pause_ns > 0 ? 1e9 * o->n_connections / (double)o->pause_ns
                                   : o->rate;
-    if (o->setup_rate > 0) {
+    if (o->setup_rate > 0 && o->n_keys + o->n_idle_keys > 0) {
         live_note("writing %" PRIu32 " keys first, in about %" PRIu32 " s",
                   o->n_keys + o->n_idle_keys,
                   (o->n_keys + o->n_idle_keys) / o->setup_rate + 1);
@@ -84,16 +84,21 @@ static void announce_setup(void)
     }
 }
 
-static void fill_and_warm_up(void)
+static void exit_if_refused(void)
 {
-    bool is_filled = run_phase(LOAD_FILL);
-    uint64_t end = now_ns() + options.warm_up_ns;
     if (load_succeeded_at() == 0 && load_first_error() != NULL &&
         load_has_writes(&options.load)) {
         live_note("concordkv-bench: every write was refused: %s",
                   load_first_error());
         exit(EXIT_REFUSED);
     }
+}
+
+static void fill_and_warm_up(void)
+{
+    bool is_filled = run_phase(LOAD_FILL);
+    uint64_t end = now_ns() + options.warm_up_ns;
+    exit_if_refused();
     if (load_is_full()) {
         live_note("concordkv-bench: the keys do not fit into the memory of the "
                   "cluster; lower --keys or --value-bytes");
@@ -103,6 +108,7 @@ static void fill_and_warm_up(void)
         load_begin(LOAD_MIX);
         while (now_ns() < end && step()) {
         }
+        exit_if_refused(); /* a load of only jobs has filled nothing */
     }
     if (!is_filled || clock_interrupted()) {
         abandon(clock_interrupted() ? "interrupted"
@@ -114,9 +120,10 @@ static void measure(void)
 {
     bool is_observing = options.cluster == NULL;
     bool has_end = options.duration_ns > 0 || options.until_stopped;
-    uint64_t n_ops_max = number_min(history.n_ops + HISTORY_MEASURED_MAX,
-                                    HISTORY_OPS_MAX - LOAD_CLIENTS_MAX -
-                                        load_count_keys(&options.load));
+    uint64_t n_ops_max = history.n_ops + HISTORY_MEASURED_MAX;
+    /* Space for the requests in flight, the last reads and the empty pops. */
+    uint64_t n_reserved =
+        2 * (uint64_t)LOAD_CLIENTS_MAX + load_count_keys(&options.load);
     report.begin = now_ns();
     uint64_t end =
         options.duration_ns > 0 ? report.begin + options.duration_ns : NEVER;
@@ -137,10 +144,14 @@ static void measure(void)
             has_end = true;
             end = now_ns() + options.faults.gap_ns;
         }
-        if (history.n_ops >= n_ops_max) {
-            live_note("the history is full, so the run ends; a --rate makes it "
-                      "last longer");
-            break;
+        if (failure == NULL &&
+            (history.n_ops > n_ops_max ||
+             history.n_ops + load_count_queued() + n_reserved >
+                 HISTORY_OPS_MAX)) {
+            failure =
+                "the run ended early, because its history is full (at most 20 "
+                "million requests); a lower --rate makes it last longer";
+            live_note("the history is full, so the run ends");
         }
     }
     report.end = now_ns();
@@ -242,11 +253,33 @@ static void start_monitor(enum monitor_question question)
     load_set_leader(monitor_leader() >= 0 ? (unsigned)monitor_leader() : 0);
 }
 
-static void ask_setup(enum setup_time time)
+static void ask_setup(enum setup_time time, enum monitor_question question)
 {
-    if (has_storage) {
-        target_ask_setup(&options, &report.setup, time);
+    report.setup.n_nodes = options.nodes.n_items;
+    if (question != MONITOR_NOTHING) {
+        target_ask_setup(&options, &report.setup, time,
+                         question == MONITOR_INFO);
     }
+}
+
+/* Without these reads, the loss of a last write or job would go unnoticed. */
+static void read_back(void)
+{
+    const char *problem = NULL;
+    if (!run_phase(LOAD_READ_ALL)) {
+        problem = "the keys could not be read at the end, so the verdict may "
+                  "miss lost writes";
+    } else if (load_has_jobs(&options.load)) {
+        if (load_count_queued() > 10000) {
+            live_note("draining about %" PRIu64 " jobs", load_count_queued());
+        }
+        if (!run_phase(LOAD_DRAIN) || !load_is_drained()) {
+            problem = "the lists could not be drained at the end, so the "
+                      "verdict may miss lost jobs";
+            load_abandon();
+        }
+    }
+    failure = failure != NULL ? failure : problem;
 }
 
 /* A terminal that closes can send several SIGHUP. Together they count as one
@@ -270,19 +303,11 @@ static void delete_keys(void)
             key_get_prefix());
         failure = failure != NULL ? failure : "keys of the run may be left";
     }
-    if (has_keys && load_may_have_written() && !target_delete_keys(&options)) {
+    if (has_keys && load_may_have_written() &&
+        !target_delete_keys(&options, monitor_leader())) {
         failure = failure != NULL ? failure : "the keys of the run are left";
     }
     has_keys = false;
-}
-
-static void warn_of_backlog(void)
-{
-    char warning[REPORT_LINE_MAX];
-    const char *remedy = report_backlog(&report, warning);
-    if (remedy != NULL) {
-        live_note("warning: %s; %s", warning, remedy);
-    }
 }
 
 static int conclude(void)
@@ -305,6 +330,7 @@ static int conclude(void)
     if (options.is_json) {
         report_print_json(&report, stdout);
         setup_warn(&report.setup, stderr);
+        report_print_backlog(&report, stderr);
     } else if (options.is_summary && (chart == NULL || report.is_valid)) {
         report_print_summary(&report, stdout);
     } else {
@@ -317,7 +343,6 @@ static int conclude(void)
     if (fflush(stdout) != 0) {
         failure = "cannot write the report to the standard output";
     }
-    warn_of_backlog();
     if (report.n_refused > 0) {
         live_note("concordkv-bench: %" PRIu64 " requests were refused or timed "
                   "out apart from any fault",
@@ -326,16 +351,22 @@ static int conclude(void)
     if (failure != NULL) {
         live_note("concordkv-bench: %s", failure);
     }
-    return chart != NULL && !report.is_valid ? EXIT_WRONG
-           : failure != NULL                 ? EXIT_FAILED
-           : report.n_refused > 0            ? EXIT_REFUSED
-                                             : 0;
+    return chart != NULL && !report.is_valid &&
+                   (!report.is_undecided || failure == NULL)
+               ? EXIT_WRONG
+           : failure != NULL      ? EXIT_FAILED
+           : report.n_refused > 0 ? EXIT_REFUSED
+                                  : 0;
 }
 
 int main(int argc, char **argv)
 {
     argv = password_hide_arguments(argc, argv);
     options_parse(&options, argc, argv);
+    if (options.compared != NULL) {
+        compare_runs(options.compared, options.n_compared, options.out);
+        return 0;
+    }
     clock_catch_signals();
     loop_open();
     if (options.cluster != NULL) {
@@ -353,7 +384,7 @@ int main(int argc, char **argv)
                options.is_gateway_plain, options.db);
     enum monitor_question question = target_greet(&options);
     has_storage = question == MONITOR_INFO && !options.no_watch;
-    ask_setup(SETUP_START);
+    ask_setup(SETUP_START, question);
     start_monitor(question);
     has_keys = options.load.stops_when_full = options.cluster == NULL;
     if (signal(SIGHUP, SIG_IGN) != SIG_IGN) { /* nohup ignores it */
@@ -369,13 +400,12 @@ int main(int argc, char **argv)
     if (!run_phase(LOAD_STOP)) {
         abandon("interrupted"); /* the history lacks the writes in flight */
     }
-    if (options.out != NULL && !run_phase(LOAD_READ_ALL) && failure == NULL) {
-        failure = "the keys could not be read at the end, so the verdict may "
-                  "miss lost writes";
+    if (options.out != NULL) {
+        read_back();
     }
     live_end();
     delete_keys();
-    ask_setup(SETUP_END);
+    ask_setup(SETUP_END, question);
     driver_down();
     return conclude();
 }

@@ -22,6 +22,8 @@ struct run_options {
     uint64_t duration_ns;   /* 0: until the last fault has ended */
     const char *prefix;     /* of the keys; NULL: none */
     const char *cause_file; /* see changes.h; NULL: none */
+    char **compared;        /* the folders of --compare; NULL: a run */
+    size_t n_compared;
     uint64_t db;
     unsigned rate;            /* load.rate as an integer */
     unsigned n_nodes;         /* for the driver; 0: its choice */

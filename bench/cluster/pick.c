@@ -72,7 +72,8 @@ uint32_t pick_key(void)
 
 bool pick_counter(void)
 {
-    unsigned writes = pick.mix_sum - pick.mix[OP_GET];
+    unsigned writes =
+        pick.mix_sum - pick.mix[OP_GET] - pick.mix[OP_PUSH] - pick.mix[OP_POP];
     return writes > 0 && below(writes) < pick.mix[OP_INCR];
 }
 

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "bench/cluster/recovery.h"
+#include "bench/cluster/verdict.h"
 #include "util/number.h"
 
 /* Length of the parts before and after a fault. */
@@ -56,6 +57,40 @@ uint64_t report_quantile(struct report_times *t, double q)
     }
     qsort(t->ns, t->n, sizeof *t->ns, compare);
     return t->ns[rank > 0 ? rank - 1 : 0];
+}
+
+uint64_t report_spread(struct report_times *t)
+{
+    return report_quantile(t, 0.75) - report_quantile(t, 0.25);
+}
+
+static void measure_seconds(struct report *r, const struct history *h)
+{
+    static struct histogram latency;
+    size_t n = r->all.ns / NS_PER_S, at = 0;
+    uint64_t *values = calloc(3 * n + 1, sizeof *values);
+    if (values == NULL) {
+        die("no memory for the report");
+    }
+    r->rates.ns = values;
+    r->medians.ns = values + n;
+    r->p99s.ns = values + 2 * n;
+    for (size_t second = 1; second <= n; second++) {
+        histogram_reset(&latency);
+        for (; at < h->n_ops &&
+               history_at(h, at)->end < r->begin + second * NS_PER_S;
+             at++) {
+            const struct op *op = history_at(h, at);
+            if (op->end >= r->begin && op->outcome == OUTCOME_OK) {
+                histogram_record(&latency, op_latency_ns(op));
+            }
+        }
+        r->rates.ns[r->rates.n++] = latency.n;
+        if (latency.n > 0) {
+            r->medians.ns[r->medians.n++] = histogram_quantile(&latency, 0.5);
+            r->p99s.ns[r->p99s.n++] = histogram_quantile(&latency, 0.99);
+        }
+    }
 }
 
 static void add_latency(struct report_part *part, const struct op *op)
@@ -208,17 +243,7 @@ static void find_recoveries(struct report *r, const struct history *h)
     }
 }
 
-/* In the next two functions, current is the last fault that began before the
- * request ended. */
-static void add_wait(struct report *r, const struct op *op, int current)
-{
-    if (current >= 0 &&
-        op->end < faults_at((unsigned)current)->ended + around_ns) {
-        r->wait_ns[current] =
-            number_max(r->wait_ns[current], op_latency_ns(op));
-    }
-}
-
+/* current is the last fault that began before the request ended. */
 static bool is_refused(const struct op *op, int current)
 {
     const struct fault *f = current >= 0 ? faults_at((unsigned)current) : NULL;
@@ -253,7 +278,6 @@ void report_compute(struct report *r, const struct history *h)
         if (op->outcome == OUTCOME_OK) {
             add_latency(&r->all, op);
             add_latency(&r->kinds[op->kind], op);
-            add_wait(r, op, current);
             if (op_is_write(op)) {
                 close_gap(&r->writes, &last_write, current, op->end);
             } else {
@@ -269,9 +293,7 @@ void report_compute(struct report *r, const struct history *h)
     if (has_reads) {
         close_gap(&r->reads, &last_read, current, r->end);
     }
-    for (unsigned i = 0; i < faults_count(); i++) {
-        r->wait_ns[i] = number_max(r->wait_ns[i], report_outages(r)->outage[i]);
-    }
+    measure_seconds(r, h);
     find_recoveries(r, h);
     report_compute_storage(r, h);
     summarize_faults(r, &r->faults);
@@ -280,13 +302,30 @@ void report_compute(struct report *r, const struct history *h)
 
 const char *report_verdict(const struct report *r)
 {
-    return r->verdict[0] == '\0'
-               ? "Not checked: add --out DIR to check for lost writes"
-           : r->is_undecided ? "Undecided: the check took too many steps"
-           : !r->is_valid    ? "FAILED: the history did not pass its check"
-           : r->failure != NULL
-               ? "Incomplete run, but the recorded history is linearizable"
-               : "Linearizable: no acknowledged write was lost";
+    bool has_jobs = verdict_has(r->verdict, VERDICT_JOBS_PUSHED);
+    if (r->verdict[0] == '\0') {
+        return "Not checked: add --out DIR to check for lost writes";
+    }
+    if (r->is_undecided) {
+        return verdict_has(r->verdict, VERDICT_JOBS_QUEUED)
+                   ? "Undecided: the lists were not drained"
+                   : "Undecided: the check took too many steps";
+    }
+    if (!r->is_valid) {
+        return "FAILED: the history did not pass its check";
+    }
+    if (r->failure != NULL) {
+        return has_jobs
+                   ? "Incomplete run, but the recorded history has passed"
+                   : "Incomplete run, but the recorded history is linearizable";
+    }
+    if (verdict_get(r->verdict, VERDICT_JOBS_TAKEN) > 0) {
+        return "Passed, but pops with an unknown outcome took jobs";
+    }
+    return !has_jobs ? "Linearizable: no acknowledged write was lost"
+           : verdict_has(r->verdict, VERDICT_WRITES_LOST)
+               ? "Linearizable: no acknowledged write or job was lost"
+               : "Passed: each acknowledged job was delivered once";
 }
 
 const struct report_gaps *report_outages(const struct report *r)

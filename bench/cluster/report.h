@@ -80,14 +80,14 @@ struct report {
     double wanted_rate; /* --rate; 0: none */
     /* Before the first fault, and at most wanted_rate; 0: unknown. */
     double healthy_rate;
-    /* Of each fault: the longest latency during or just after it. Requests
-     * that fail at once hide a wait, so it is at least the outage. */
-    uint64_t wait_ns[FAULTS_MAX];
+    /* One value for each complete second: its successful requests, and the
+     * median and p99 of their latencies. */
+    struct report_times rates, medians, p99s;
     uint64_t recovery_ns[FAULTS_MAX]; /* of each fault; see recovery.h */
     uint64_t backlog_ns;              /* the longest that a request was late */
     char verdict[REPORT_TEXT_MAX];    /* of the checker; "": not checked */
     int is_valid;                     /* its result */
-    bool is_undecided;                /* it took too many steps */
+    bool is_undecided;                /* too many steps, or jobs not drained */
     const char *failure; /* why the run is incomplete; NULL: it is not */
 };
 
@@ -95,6 +95,8 @@ struct report {
 void report_compute(struct report *r, const struct history *h);
 /* q from 0 to 1; 0 if there is no value. Sorts the values. */
 uint64_t report_quantile(struct report_times *t, double q);
+/* The distance between the quartiles. Sorts the values. */
+uint64_t report_spread(struct report_times *t);
 
 /* The result of the check, as a sentence without its period. */
 const char *report_verdict(const struct report *r);
@@ -118,6 +120,12 @@ bool report_recovery(const struct report *r, char out[REPORT_LINE_MAX]);
  * latencies, and return its remedy. Otherwise return NULL. */
 const char *report_backlog(const struct report *r, char out[REPORT_LINE_MAX]);
 
+/* The next three print parts of the summary, as complete lines: what was
+ * measured; a failure, lost writes and the counts of jobs; report_backlog's
+ * warning. */
+void report_print_heading(const struct report *r, FILE *out);
+void report_print_losses(const struct report *r, FILE *out);
+void report_print_backlog(const struct report *r, FILE *out);
 /* The first lines of the table, which are enough for most readers. */
 void report_print_summary(const struct report *r, FILE *out);
 void report_print_table(struct report *r, FILE *out);

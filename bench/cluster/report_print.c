@@ -4,6 +4,7 @@
 
 #include "bench/cluster/loop.h"
 #include "bench/cluster/report.h"
+#include "bench/cluster/verdict.h"
 #include "cli/output/json_write.h"
 
 static double ms(uint64_t ns)
@@ -44,6 +45,15 @@ static void print_times(struct report_times *t, bool with_p99, FILE *out)
     (void)fprintf(out, " %6.1f", ms(report_quantile(t, 1)));
 }
 
+/* A run without reads, or without writes, has no outage of them. */
+static void print_gaps(struct report_times *t, const struct report_gaps *g,
+                       FILE *out)
+{
+    if (g->stop_ns > 0) {
+        print_times(t, true, out);
+    }
+}
+
 static bool leader_stayed(const struct report_fault *f)
 {
     return f->n_changes == 0 && strcmp(f->name, "no-leader") != 0;
@@ -62,35 +72,6 @@ static bool has_leader_column(const struct report *r)
     return !r->is_watched;
 }
 
-static void print_outages(struct report *r, FILE *out)
-{
-    bool with_leader = has_leader_column(r);
-    (void)fprintf(out,
-                  "\n"
-                  "in ms                  |   no write succeeded |    no read "
-                  "succeeded%s | other stalls\n"
-                  "fault            times | median    p99    max | median    "
-                  "p99    max%s | median    max\n",
-                  with_leader ? " |    new leader" : "",
-                  with_leader ? " | median    max" : "");
-    for (unsigned i = 0; i < r->causes.n; i++) {
-        struct report_fault *f = &r->causes.items[i];
-        (void)fprintf(out, "%-16s %5u", f->name, f->writes.n);
-        print_times(&f->writes, true, out);
-        print_times(&f->reads, true, out);
-        if (f->leader.n > 0) {
-            print_times(&f->leader, false, out);
-        } else if (with_leader) {
-            (void)fputs(leader_stayed(f) ? " |   same" : " |      -      -",
-                        out);
-        }
-        if (f->n_changes > 0) {
-            print_times(&f->writes_other, false, out);
-        }
-        (void)fputc('\n', out);
-    }
-}
-
 static unsigned count_changes(const struct report *r)
 {
     unsigned n = 0;
@@ -100,12 +81,55 @@ static unsigned count_changes(const struct report *r)
     return n;
 }
 
+static void print_outages(struct report *r, FILE *out)
+{
+    bool with_leader = has_leader_column(r);
+    bool with_writes = r->writes.stop_ns > 0, with_reads = r->reads.stop_ns > 0;
+    bool with_stalls = with_writes && count_changes(r) > 0;
+    static const char three[] = " | median    p99    max",
+                      two[] = " | median    max";
+    (void)fprintf(
+        out,
+        "\nin ms                 %s%s%s%s\nfault            times%s%s%s%s\n",
+        with_writes ? " |   no write succeeded" : "",
+        with_reads ? " |    no read succeeded" : "",
+        with_leader ? " |    new leader" : "",
+        with_stalls ? " | other stalls" : "", with_writes ? three : "",
+        with_reads ? three : "", with_leader ? two : "",
+        with_stalls ? two : "");
+    for (unsigned i = 0; i < r->causes.n; i++) {
+        struct report_fault *f = &r->causes.items[i];
+        (void)fprintf(out, "%-16s %5u", f->name, f->writes.n);
+        print_gaps(&f->writes, &r->writes, out);
+        print_gaps(&f->reads, &r->reads, out);
+        if (f->leader.n > 0) {
+            print_times(&f->leader, false, out);
+        } else if (with_leader) {
+            (void)fputs(leader_stayed(f) ? " |   same" : " |      -      -",
+                        out);
+        }
+        if (with_stalls && f->n_changes > 0) {
+            print_times(&f->writes_other, false, out);
+        }
+        (void)fputc('\n', out);
+    }
+}
+
+static void print_outage(const struct report_gaps *g, unsigned fault, FILE *out)
+{
+    if (g->stop_ns > 0) {
+        (void)fprintf(out, " %13.1f", ms(g->outage[fault]));
+    }
+}
+
 static void print_changes(const struct report *r, FILE *out)
 {
     (void)fprintf(out, "\nchanges of leader: %u\n", count_changes(r));
     if (faults_count() > 0) {
-        (void)fprintf(out, "%-16s %8s %10s %10s %13s %13s\n", "cause", "at, s",
-                      "from node", "to node", "no write, ms", "no read, ms");
+        (void)fprintf(out, "%-16s %8s %10s %10s%s%s\n", "cause", "at, s",
+                      "from node", "to node",
+                      r->writes.stop_ns > 0 ? "  no write, ms" : "",
+                      r->reads.stop_ns > 0 ? "   no read, ms" : "");
     }
     for (unsigned i = 0; i < faults_count(); i++) {
         const struct fault *f = faults_at(i);
@@ -113,10 +137,11 @@ static void print_changes(const struct report *r, FILE *out)
         if (f->leader_at != 0) {
             (void)snprintf(successor, sizeof successor, "%u", f->successor);
         }
-        (void)fprintf(out, "%-16s %8.2f %10u %10s %13.1f %13.1f\n",
-                      fault_cause(f), ms(f->begin - r->begin) / 1000,
-                      f->node + 1, successor, ms(r->writes.outage[i]),
-                      ms(r->reads.outage[i]));
+        (void)fprintf(out, "%-16s %8.2f %10u %10s", fault_cause(f),
+                      ms(f->begin - r->begin) / 1000, f->node + 1, successor);
+        print_outage(&r->writes, i, out);
+        print_outage(&r->reads, i, out);
+        (void)fputc('\n', out);
     }
 }
 
@@ -132,7 +157,12 @@ static void print_phases(struct report *r, FILE *out)
         const struct report_fault *f = &r->causes.items[i];
         (void)fprintf(out, "%-16s |", f->name);
         for (int p = 0; p < PHASES; p++) {
-            (void)fprintf(out, " %8.0f", per_second(&f->phases[p]));
+            /* A rate of 0 means something only for a period of some length. */
+            if (f->phases[p].latency.n == 0 && f->phases[p].ns < NS_PER_S / 2) {
+                (void)fprintf(out, " %8s", "-");
+            } else {
+                (void)fprintf(out, " %8.0f", per_second(&f->phases[p]));
+            }
         }
         (void)fprintf(out, " |");
         for (int p = 0; p < PHASES; p++) {
@@ -207,10 +237,49 @@ static void print_stop(const struct report *r, FILE *out)
     }
 }
 
+void report_print_losses(const struct report *r, FILE *out)
+{
+    const char *v = r->verdict;
+    if (r->failure != NULL) {
+        (void)fprintf(out, "Incomplete: %s.\n", r->failure);
+    }
+    if (verdict_get(v, VERDICT_WRITES_LOST) > 0) {
+        (void)fprintf(out, "Acknowledged writes lost: at least %" PRIu64 ".\n",
+                      verdict_get(v, VERDICT_WRITES_LOST));
+    }
+    if (verdict_has(v, VERDICT_JOBS_PUSHED)) {
+        (void)fprintf(out,
+                      "Jobs: %" PRIu64 " pushed, %" PRIu64 " lost, %" PRIu64
+                      " delivered twice, %" PRIu64 " never pushed.\n",
+                      verdict_get(v, VERDICT_JOBS_PUSHED),
+                      verdict_get(v, VERDICT_JOBS_LOST),
+                      verdict_get(v, VERDICT_JOBS_TWICE),
+                      verdict_get(v, VERDICT_JOBS_INVENTED));
+    }
+    if (verdict_has(v, VERDICT_UNKNOWN_POPS)) {
+        (void)fprintf(out,
+                      "Pops with an unknown outcome: %" PRIu64
+                      "; missing jobs that they can have taken: %" PRIu64 ".\n",
+                      verdict_get(v, VERDICT_UNKNOWN_POPS),
+                      verdict_get(v, VERDICT_JOBS_TAKEN));
+    }
+}
+
+void report_print_backlog(const struct report *r, FILE *out)
+{
+    char warning[REPORT_LINE_MAX];
+    const char *remedy = report_backlog(r, warning);
+    if (remedy != NULL) {
+        (void)fprintf(out, "Warning: %s; %s.\n", warning, remedy);
+    }
+}
+
 void report_print_summary(const struct report *r, FILE *out)
 {
     char recovery[REPORT_LINE_MAX];
-    (void)fprintf(out, "%s.\n", report_verdict(r));
+    report_print_heading(r, out);
+    (void)fprintf(out, "\n%s.\n", report_verdict(r));
+    report_print_losses(r, out);
     if (faults_count() > 0) {
         unsigned worst = report_worst_fault(r);
         (void)fprintf(
@@ -226,8 +295,12 @@ void report_print_summary(const struct report *r, FILE *out)
                   " unknown (maybe executed).\n",
                   r->outcomes[OUTCOME_OK], r->outcomes[OUTCOME_ERROR],
                   r->outcomes[OUTCOME_UNKNOWN]);
-    (void)fprintf(out, "Latency: median %.2f ms, slowest request %.1f ms.\n",
-                  quantile(&r->all, 0.5), ms(r->all.latency.max));
+    if (r->all.latency.n > 0) {
+        (void)fprintf(out,
+                      "Latency: median %.2f ms, slowest request %.1f ms.\n",
+                      quantile(&r->all, 0.5), ms(r->all.latency.max));
+    }
+    report_print_backlog(r, out);
     if (report_recovery(r, recovery)) {
         (void)fprintf(out, "Recovery: %s.\n", recovery);
     }
@@ -236,7 +309,7 @@ void report_print_summary(const struct report *r, FILE *out)
     }
     report_print_snapshots(r, out);
     print_misses(out);
-    setup_print(&r->setup, out);
+    setup_print_risks(&r->setup, out);
     setup_warn(&r->setup, out);
 }
 
@@ -255,8 +328,10 @@ void report_print_table(struct report *r, FILE *out)
     }
     print_results(r, out);
     report_print_storage(r, out);
-    (void)fprintf(out, "\n%-16s %10s %9s %8s %8s %8s %8s\n", "request", "ok",
-                  "per s", "p50 ms", "p99 ms", "p99.9 ms", "max ms");
+    if (r->all.latency.n > 0) {
+        (void)fprintf(out, "\n%-16s %10s %9s %8s %8s %8s %8s\n", "request",
+                      "ok", "per s", "p50 ms", "p99 ms", "p99.9 ms", "max ms");
+    }
     for (int i = 0; i < OP_KINDS; i++) {
         r->kinds[i].ns = r->all.ns;
         print_latency(op_names[i], &r->kinds[i], out);
@@ -374,9 +449,42 @@ static void json_stop(struct json_writer *w, const struct report *r)
     }
 }
 
+/* With fewer values, the quartiles say nothing about the noise. */
+static void json_spread(struct json_writer *w, struct report *r)
+{
+    if (r->medians.n >= 3) {
+        json_open(w, "spread_of_seconds", '{');
+        json_uint(w, "per_second", report_spread(&r->rates));
+        json_real(w, "p50_ms", ms(report_spread(&r->medians)));
+        json_real(w, "p99_ms", ms(report_spread(&r->p99s)));
+        json_close(w, '}');
+    }
+}
+
+static void json_jobs(struct json_writer *w, const char *verdict)
+{
+    static const char *const names[VERDICT_COUNTS] = {[VERDICT_JOBS_PUSHED] =
+                                                          "pushed",
+                                                      "lost",
+                                                      "delivered_twice",
+                                                      "never_pushed",
+                                                      "of_unknown_pops",
+                                                      "not_drained",
+                                                      "unknown_pops"};
+    if (verdict_has(verdict, VERDICT_JOBS_PUSHED)) {
+        json_open(w, "jobs", '{');
+        for (enum verdict_count i = VERDICT_JOBS_PUSHED; i < VERDICT_COUNTS;
+             i++) {
+            json_uint(w, names[i], verdict_get(verdict, i));
+        }
+        json_close(w, '}');
+    }
+}
+
 void report_print_json(struct report *r, FILE *out)
 {
     struct json_writer w = json_writer(out);
+    char warning[REPORT_LINE_MAX];
     json_open(&w, NULL, '{');
     json_real(&w, "seconds", ms(r->all.ns) / 1000);
     json_part(&w, "all", &r->all);
@@ -396,6 +504,14 @@ void report_print_json(struct report *r, FILE *out)
         json_real(&w, "healthy_per_second", r->healthy_rate);
     }
     json_stop(&w, r);
+    json_spread(&w, r);
+    if (report_backlog(r, warning) != NULL) {
+        json_real(&w, "backlog_ms", ms(r->backlog_ns));
+    }
+    if (r->failure != NULL) {
+        json_text(&w, "failure", r->failure);
+    }
+    json_jobs(&w, r->verdict);
     json_open(&w, "faults", '[');
     for (unsigned i = 0; i < r->faults.n; i++) {
         json_fault(&w, &r->faults.items[i]);

@@ -1,9 +1,60 @@
-/* The part of report.json that is needed to repeat the run. It has no
+/* The parts of a report that say what was measured. They have no
  * credentials, so a report can be published. See report.h. */
+#include <inttypes.h>
+
 #include "bench/cluster/options.h"
 #include "bench/cluster/report.h"
 #include "bench/cluster/variables.h"
 #include "cli/cluster/credentials.h"
+
+static void print_clients(const struct load_options *o, FILE *out)
+{
+    if (o->rate > 0) {
+        (void)fprintf(out, "%.0f requests/s", o->rate);
+    } else if (o->pause_ns > 0) {
+        (void)fprintf(out, "a think time of %" PRIu64 " ms",
+                      o->pause_ns / NS_PER_MS);
+    } else {
+        (void)fputs("full speed", out);
+    }
+    (void)fprintf(out, " on %u connection%s to %s", o->n_connections,
+                  o->n_connections == 1 ? "" : "s",
+                  o->has_gateway   ? "a gateway"
+                  : o->leader_only ? "the leader"
+                                   : "all endpoints");
+    if (o->pipeline > 1) {
+        (void)fprintf(out, ", pipeline %u", o->pipeline);
+    }
+    if (o->retry != LOAD_RETRY_NONE) {
+        (void)fprintf(out, ", retry %s",
+                      o->retry == LOAD_RETRY_ONCE ? "once" : "plain");
+    }
+}
+
+void report_print_heading(const struct report *r, FILE *out)
+{
+    const struct load_options *o = &r->options->load;
+    const char *separator = "; ";
+    setup_print(&r->setup, out);
+    (void)fputs("Load: ", out);
+    print_clients(o, out);
+    for (int i = 0; i < OP_KINDS; i++) {
+        if (o->mix[i] > 0) {
+            (void)fprintf(out, "%s%s=%u", separator, op_names[i], o->mix[i]);
+            separator = ",";
+        }
+    }
+    (void)fprintf(out, ".\nValues: %zu bytes (%s)", o->value_bytes,
+                  o->has_random_values ? "random" : "records");
+    if (o->n_keys > 0) {
+        (void)fprintf(out, ", in %" PRIu32 " keys", o->n_keys);
+    }
+    if (load_has_jobs(o)) {
+        (void)fprintf(out, "%s %d lists", o->n_keys > 0 ? " and" : ", in",
+                      LOAD_LISTS);
+    }
+    (void)fputs(".\n", out);
+}
 
 static void json_load(struct json_writer *w, const struct load_options *o)
 {

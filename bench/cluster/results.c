@@ -123,21 +123,20 @@ static void check_history(struct report *r, const struct history *h)
     r->is_undecided = code == CHECK_UNDECIDED;
 }
 
-static const char *draw_chart(const struct report *r, const struct history *h)
+/* Make a PNG of a chart, if possible. Returns the name of the better file. */
+static const char *convert(const char *svg_name, const char *png_name)
 {
     char svg[PATH_MAX], png[PATH_MAX], message[256];
-    FILE *f = create("chart.svg", svg);
-    report_draw(r, h, f);
-    finish(f, svg);
+    path_of(svg_name, svg);
     /* Delete the chart of an earlier run. */
-    (void)unlink(path_of("chart.png", png));
+    (void)unlink(path_of(png_name, png));
     int code = run((const char *[]){"rsvg-convert", "-z", "2", "-b", "white",
                                     "-o", png, svg, NULL},
                    message, sizeof message);
     if (code > 0) {
-        (void)fprintf(stderr, "warning: no chart.png: %s", message);
+        (void)fprintf(stderr, "warning: no %s: %s", png_name, message);
     }
-    return code == 0 ? "chart.png" : "chart.svg";
+    return code == 0 ? png_name : svg_name;
 }
 
 const char *results_write(struct report *r, const struct history *h)
@@ -150,5 +149,21 @@ const char *results_write(struct report *r, const struct history *h)
     f = create("report.txt", path);
     report_print_table(r, f);
     finish(f, path);
-    return draw_chart(r, h);
+    f = create("chart.svg", path);
+    report_draw(r, h, f);
+    finish(f, path);
+    return convert("chart.svg", "chart.png");
+}
+
+const char *results_write_comparison(void (*print)(FILE *),
+                                     void (*draw)(FILE *))
+{
+    char path[PATH_MAX];
+    FILE *f = create("compare.txt", path);
+    print(f);
+    finish(f, path);
+    f = create("compare.svg", path);
+    draw(f);
+    finish(f, path);
+    return convert("compare.svg", "compare.png");
 }

@@ -1,5 +1,6 @@
 /* The files of a run: history.jsonl, report.json, report.txt, chart.svg and
- * chart.png. */
+ * chart.png. Those of a comparison: compare.txt, compare.svg and compare.png.
+ */
 #ifndef BENCH_CLUSTER_RESULTS_H
 #define BENCH_CLUSTER_RESULTS_H
 
@@ -16,5 +17,9 @@ void results_lock(void);
  * the report. Returns "chart.png" if that file could be made, else
  * "chart.svg". */
 const char *results_write(struct report *r, const struct history *h);
+/* Write the files of a comparison by these functions. Returns the name of its
+ * chart, as results_write does. */
+const char *results_write_comparison(void (*print)(FILE *),
+                                     void (*draw)(FILE *));
 
 #endif

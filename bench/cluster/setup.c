@@ -7,6 +7,7 @@
 
 #include "cli/cluster/info.h"
 #include "node/config/config.h"
+#include "util/number.h"
 
 enum { SYNC };
 
@@ -44,6 +45,33 @@ static void take_value(struct setup_node *n, const char *name,
     }
 }
 
+/* Valkey and ConcordKV have a redis_version too, so that field comes last. */
+static void take_server(struct setup_node *n, const char *info)
+{
+    static const struct {
+        const char *field, *name;
+    } servers[] = {{"version", "ConcordKV"},
+                   {"valkey_version", "Valkey"},
+                   {"redis_version", "Redis"}};
+    char release[SETUP_VALUE_MAX], shown[SETUP_VALUE_MAX];
+    for (size_t i = 0; i < sizeof servers / sizeof *servers; i++) {
+        if (info_text(info, servers[i].field, release, sizeof release)[0] !=
+            '\0') {
+            (void)snprintf(
+                n->server, sizeof n->server, "%s %s", servers[i].name,
+                err_escape(shown, sizeof shown, release, strlen(release)));
+            return;
+        }
+    }
+}
+
+static unsigned number_in(const char *info, const char *field)
+{
+    char text[SETUP_VALUE_MAX];
+    return (unsigned)strtoul(info_text(info, field, text, sizeof text), NULL,
+                             10);
+}
+
 void setup_take(struct setup_node *n, const char *info,
                 const redisReply *config)
 {
@@ -52,12 +80,23 @@ void setup_take(struct setup_node *n, const char *info,
     n->is_in_memory =
         info_text(info, "data_dir_in_memory", text, sizeof text)[0] == '1';
     take_value(n, "sync", info_text(info, "sync_policy", text, sizeof text));
+    take_server(n, info);
+    n->n_members = number_in(info, "raft_voters");
+    if (n->n_members == 0) {
+        n->n_members = number_in(info, "connected_slaves") + 1;
+    }
+    if (n->values[SYNC][0] == '\0' &&
+        info_text(info, "aof_enabled", text, sizeof text)[0] == '0') {
+        take_value(n, "sync", "off (no AOF)");
+    }
     n->has_config = config != NULL;
     for (size_t i = 0; n->has_config && i + 1 < config->elements; i += 2) {
         const char *name = config->element[i]->str;
         const char *value = config->element[i + 1]->str;
         if (name != NULL && value != NULL) {
-            take_value(n, name, value);
+            bool is_policy =
+                strcmp(name, "appendfsync") == 0 && n->values[SYNC][0] == '\0';
+            take_value(n, is_policy ? "sync" : name, value);
         }
     }
 }
@@ -94,6 +133,9 @@ static void print_options(const struct setup *s, FILE *out)
     const char *values[SETUP_TIMES * ENDPOINT_LIST_MAX];
     for (unsigned i = 0; i < SETUP_OPTIONS; i++) {
         size_t n = find_values(s, i, values);
+        if (n == 0 && i == SYNC) {
+            (void)fputs(" sync unknown", out);
+        }
         if (n == 0 ||
             (n == 1 && i != SYNC && strcmp(values[0], default_of(i)) == 0)) {
             continue;
@@ -105,25 +147,55 @@ static void print_options(const struct setup *s, FILE *out)
     }
 }
 
+const char *setup_servers(const struct setup *s, char out[SETUP_TEXT_MAX])
+{
+    const struct setup_node *n;
+    out[0] = '\0';
+    for (size_t i = 0; (n = answer_at(s, i)) != NULL; i++) {
+        size_t used = strlen(out);
+        bool is_new = n->server[0] != '\0';
+        for (size_t k = 0; k < i; k++) {
+            is_new &= strcmp(answer_at(s, k)->server, n->server) != 0;
+        }
+        if (is_new) {
+            (void)snprintf(out + used, SETUP_TEXT_MAX - used, "%s%s",
+                           used > 0 ? " or " : "", n->server);
+        }
+    }
+    return out;
+}
+
 void setup_print(const struct setup *s, FILE *out)
 {
-    const char *policies[SETUP_TIMES * ENDPOINT_LIST_MAX];
-    size_t n_policies = find_values(s, SYNC, policies);
+    char servers[SETUP_TEXT_MAX];
     const struct setup_node *n;
-    bool has_config = false, is_in_memory = false;
-    if (n_policies == 0) {
-        return;
-    }
+    uint64_t n_nodes = s->n_nodes;
+    bool has_config = false;
     for (size_t i = 0; (n = answer_at(s, i)) != NULL; i++) {
         has_config |= n->has_config;
-        is_in_memory |= n->is_in_memory;
+        n_nodes = number_max(n_nodes, n->n_members);
     }
-    (void)fputs("Options of the nodes:", out);
+    (void)fprintf(out, "%s on %" PRIu64 " node%s:",
+                  setup_servers(s, servers)[0] != '\0' ? servers
+                                                       : "An unknown server",
+                  n_nodes, n_nodes == 1 ? "" : "s");
     print_options(s, out);
     (void)fputs(has_config ? ".\n"
                            : "; the others are unknown without CONFIG GET.\n",
                 out);
-    if (n_policies > 1 || strcmp(policies[0], "always") != 0) {
+}
+
+void setup_print_risks(const struct setup *s, FILE *out)
+{
+    const char *policies[SETUP_TIMES * ENDPOINT_LIST_MAX];
+    size_t n_policies = find_values(s, SYNC, policies);
+    const struct setup_node *n;
+    bool is_in_memory = false;
+    for (size_t i = 0; (n = answer_at(s, i)) != NULL; i++) {
+        is_in_memory |= n->is_in_memory;
+    }
+    if (n_policies > 1 ||
+        (n_policies == 1 && strcmp(policies[0], "always") != 0)) {
         (void)fputs("Without sync always, a power failure can lose "
                     "acknowledged writes; the benchmark has not tried one.\n",
                     out);
@@ -183,6 +255,10 @@ static void json_node(const struct setup_node *n, struct json_writer *w)
 
 void setup_json(const struct setup *s, struct json_writer *w)
 {
+    char servers[SETUP_TEXT_MAX];
+    if (setup_servers(s, servers)[0] != '\0') {
+        json_text(w, "server", servers);
+    }
     json_open(w, "node_options", '{');
     for (int time = 0; time < SETUP_TIMES; time++) {
         json_open(w, time == SETUP_START ? "start" : "end", '[');

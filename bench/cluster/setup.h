@@ -1,4 +1,4 @@
-/* The options that the nodes say they run with, before and after the load.
+/* The release and the options that the nodes report, before and after the load.
  *
  * Only a fixed list of options is read, and none of them is a secret or a path.
  * There is no I/O with nodes here; target.c asks them. */
@@ -10,7 +10,7 @@
 #include "cli/output/json_write.h"
 #include "cli/verb/endpoint.h"
 
-enum { SETUP_OPTIONS = 14, SETUP_VALUE_MAX = 24 };
+enum { SETUP_OPTIONS = 14, SETUP_VALUE_MAX = 24, SETUP_TEXT_MAX = 256 };
 enum setup_time { SETUP_START, SETUP_END, SETUP_TIMES };
 
 /* The arguments of CONFIG GET. */
@@ -19,7 +19,9 @@ extern const char *const setup_names[SETUP_OPTIONS];
 struct setup_node {
     uint64_t id; /* 0: the node has not answered */
     char values[SETUP_OPTIONS][SETUP_VALUE_MAX]; /* "": unknown */
-    bool has_config; /* it has answered CONFIG GET */
+    char server[2 * SETUP_VALUE_MAX]; /* its name and release; "": unknown */
+    unsigned n_members;               /* of its cluster, as far as it knows */
+    bool has_config;                  /* it has answered CONFIG GET */
     bool is_in_memory;
 };
 
@@ -34,8 +36,12 @@ struct setup {
 void setup_take(struct setup_node *n, const char *info,
                 const redisReply *config);
 
-/* Print the lines of the summary; nothing if no node has answered. */
+/* Write the names and releases of the servers; returns out. */
+const char *setup_servers(const struct setup *s, char out[SETUP_TEXT_MAX]);
+/* Print one line with the servers, their number and their options. */
 void setup_print(const struct setup *s, FILE *out);
+/* Print a line for each reason why writes have not waited for a disk. */
+void setup_print_risks(const struct setup *s, FILE *out);
 /* Print a line for each option that differs between nodes or has changed. */
 void setup_warn(const struct setup *s, FILE *out);
 void setup_json(const struct setup *s, struct json_writer *w);

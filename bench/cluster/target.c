@@ -143,7 +143,9 @@ enum monitor_question target_greet(struct run_options *o)
     return question;
 }
 
-static void ask_setup(const struct endpoint *node, struct setup_node *out)
+/* Before 7.0, Redis takes only one argument in INFO and in CONFIG GET. */
+static void ask_setup(const struct endpoint *node, bool is_concordkv,
+                      struct setup_node *out)
 {
     const char *ask_info[] = {"INFO", "server", "persistence", "raft"};
     const char *ask_config[2 + SETUP_OPTIONS] = {"CONFIG", "GET"};
@@ -151,10 +153,14 @@ static void ask_setup(const struct endpoint *node, struct setup_node *out)
     struct conn c = {0};
     struct err_info info = {0, "the reply to INFO is no text"};
     memcpy(ask_config + 2, setup_names, sizeof setup_names);
+    if (!is_concordkv) {
+        ask_config[2] = "appendfsync";
+    }
     if (conn_open(&c, node, clock_now_ms() + GREETING_MS, &info) == 0 &&
-        try_call(&c, ask_info, 4, &facts, &info) == 0 && facts != NULL &&
-        facts->type == REDIS_REPLY_STRING) {
-        (void)try_call(&c, ask_config, 2 + SETUP_OPTIONS, &config, &info);
+        try_call(&c, ask_info, is_concordkv ? 4 : 1, &facts, &info) == 0 &&
+        facts != NULL && facts->type == REDIS_REPLY_STRING) {
+        (void)try_call(&c, ask_config, is_concordkv ? 2 + SETUP_OPTIONS : 3,
+                       &config, &info);
         setup_take(out, facts->str, config);
     } else {
         live_note("warning: the options of a node are unknown: %s",
@@ -166,18 +172,23 @@ static void ask_setup(const struct endpoint *node, struct setup_node *out)
 }
 
 void target_ask_setup(const struct run_options *o, struct setup *s,
-                      enum setup_time time)
+                      enum setup_time time, bool is_concordkv)
 {
     s->n_nodes = o->nodes.n_items;
     for (size_t i = 0; i < s->n_nodes; i++) {
-        ask_setup(&o->nodes.items[i], &s->nodes[time][i]);
+        struct setup_node *n = &s->nodes[time][i];
+        ask_setup(&o->nodes.items[i], is_concordkv, n);
+        if (n->id == 0 && n->server[0] != '\0') {
+            n->id = i + 1;
+        }
     }
 }
 
-bool target_delete_keys(const struct run_options *o)
+bool target_delete_keys(const struct run_options *o, int leader)
 {
     /* Static, because it is too large for the stack. */
     static struct client client;
+    static struct endpoint_list nodes;
     static char names[DELETE_KEYS][KEY_NAME_MAX];
     const char *args[1 + DELETE_KEYS] = {"DEL"};
     uint32_t n_keys = load_count_keys(&o->load), next = 0;
@@ -186,7 +197,12 @@ bool target_delete_keys(const struct run_options *o)
     /* Clear the Ctrl-C that may have ended the load, so that only a second one
      * stops the deletion. */
     (void)clock_take_interrupt();
-    client_init(&client, &o->nodes, false);
+    nodes = o->nodes;
+    if (leader > 0) {
+        nodes.items[0] = o->nodes.items[leader];
+        nodes.items[leader] = o->nodes.items[0];
+    }
+    client_init(&client, &nodes, false);
     client.db = o->db;
     while (code == EXIT_CODE_OK && next < n_keys) {
         struct request command = {1, args, NULL};

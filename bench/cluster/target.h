@@ -16,12 +16,14 @@
  * INFO if the nodes support it, else ROLE, else none. */
 enum monitor_question target_greet(struct run_options *o);
 
-/* Ask each node for its options. Warns of nodes that do not answer. */
+/* Ask each node for its release and options. Warns of nodes that do not answer.
+ */
 void target_ask_setup(const struct run_options *o, struct setup *s,
-                      enum setup_time time);
+                      enum setup_time time, bool is_concordkv);
 
-/* Delete every key that the load may have written. On failure, prints a message
- * and returns false. */
-bool target_delete_keys(const struct run_options *o);
+/* Delete every key that the load may have written. Tries the node at position
+ * `leader` first, because a replica of Redis does not forward writes; -1: any.
+ * On failure, prints a message and returns false. */
+bool target_delete_keys(const struct run_options *o, int leader);
 
 #endif

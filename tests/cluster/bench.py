@@ -23,6 +23,8 @@ for options, cause in ((['--fault', 'a<b&"c:1'], 'is invalid'),
                        (['-e', 'redis://:sesame@127.0.0.1', '--fault', 'kill'],
                         'needs --cluster'),
                        (['-e', '127.0.0.1:1', '--gateway', 'new'], "'new' with --cluster"),
+                       (['-e', '127.0.0.1:1', '--rate', '1000', '--duration', '6h'],
+                        '20000 s at --rate 1000'),
                        (['--prefix', 'a"b'], '--prefix takes'),
                        (['--cluster', 'local', '--fault', 'kil'], 'no fault kil'),
                        (['--cluster', 'local', '--port', '20001', '--fault', 'partition'],
@@ -78,8 +80,12 @@ with tempfile.TemporaryDirectory() as folder:
     assert 'nodes: sync always' in done.stdout and 'power failure' not in done.stdout
     chart = (out / 'chart.svg').read_text()
     assert 'leader killed' in chart
-    wait = max(fault['during']['max_ms'], fault['after']['max_ms'], fault['write_outage_ms']['max'])
-    assert abs(float(re.search(r'>wait ([\d.]+) ms<', chart)[1]) - wait) < 0.51, wait
+    outage = re.search(r'^Longest outage: .* for ([\d.]+ ms)', done.stdout, re.M)[1]
+    assert f'>Longest outage: {outage} (leader killed)<' in chart and f'>outage {outage}<' in chart
+    heading = (out / 'report.txt').read_text().split('\n\n')[0]
+    assert heading.startswith(f"ConcordKV {report['release']} on 3 nodes: sync always"), heading
+    assert 'Load: 500 requests/s' in heading and 'Values: 102 bytes' in heading, heading
+    assert ' '.join(heading.split()) in ' '.join(re.findall('>([^<]+)</text>', chart))
     assert f"Failed requests: {counted - report['outcomes']['ok']} of {counted}<" in chart
 
     done = subprocess.run(
@@ -99,13 +105,13 @@ with tempfile.TemporaryDirectory() as folder:
 
     done = subprocess.run(
         [program, '--cluster', 'local', '--fault', 'kill', '--retry', 'once', '--json',
-         '--mix', 'get=1,set=1,cas=1,del=1,incr=8', '--connections', '6', '--pipeline', '4',
+         '--mix', 'get=1,set=1,cas=1,del=1,incr=8,push=4,pop=3', '--connections', '6', '--pipeline', '4',
          '--keys', '200', '--warm-up', '0', '--hold', '50ms', '--gap', '50ms', '--out', folder],
         check=False, text=True, timeout=120, stdout=subprocess.PIPE)
     print(done.stdout)
     assert done.returncode == 0
     report = json.loads(done.stdout)
-    assert 'yes: 0 unknown' in report['verdict']
+    assert 'yes: 0 unknown' in report['verdict'] and report['jobs']['pushed'] > 0
     lines = [json.loads(line) for line in (out / 'history.jsonl').open()]
     assert {line['outcome'] for line in lines if 'op' in line} == {'ok'}
 
@@ -115,7 +121,7 @@ with tempfile.TemporaryDirectory() as folder:
         faults.append('partition')
     done = subprocess.run(
         [program, '--cluster', 'local', '--gateway', 'new', '--json', '--rate', '1000',
-         *(f'--fault={fault}' for fault in faults), '--mix', 'get=2,set=1,cas=1,del=1,incr=5',
+         *(f'--fault={fault}' for fault in faults), '--mix', 'get=2,set=1,cas=1,del=1,incr=5,push=3,pop=2',
          '--connections', '6', '--pipeline', '4', '--keys', '50', '--warm-up', '0', '--timeout',
          '60s', '--hold', '700ms', '--gap', '50ms', '--out', folder],
         env={**os.environ, 'CONCORDKV_GATEWAY_WAIT_MS': '60000', 'PATH': '/usr/bin:/bin'},
@@ -123,6 +129,7 @@ with tempfile.TemporaryDirectory() as folder:
     print(done.stdout)
     assert done.returncode == 0
     assert 'yes: 0 unknown' in json.loads(done.stdout)['verdict']
+    assert json.loads(done.stdout)['jobs']['pushed'] > 0
     for fault in json.loads(done.stdout)['occurrences']:
         assert fault['recovery_ms'] is None or fault['recovery_ms'] >= fault['write_outage_ms']
     lines = [json.loads(line) for line in (out / 'history.jsonl').open()]

@@ -82,6 +82,7 @@ class Running(unittest.TestCase):
         time.sleep(1.5)
         bench.send_signal(signal.SIGCONT)
         self.finish(bench, 0, 'the latencies include a backlog')
+        self.assertIn('the latencies include a backlog', (self.out / 'report.txt').read_text())
         stop = json.loads((self.out / 'report.json').read_text())['longest_stop']
         self.assertGreater(stop['ms'], 1000)
         texts = tree.parse(self.out / 'chart.svg').findall('.//*[@class="warning"]/*')
@@ -112,6 +113,18 @@ class Running(unittest.TestCase):
         self.assertIn('leader killed', (self.out / 'chart.svg').read_text())
         self.assertGreater(outages['leader-lost', killed.number], 0)
         self.assertGreater(outages['leader-silent', frozen.number], 100)
+
+    def test_period_and_requests_that_a_run_lacks_are_left_out(self):
+        bench = self.begin('--until-stopped', '--mix', 'set=1')
+        self.await_line(bench, 'measuring')
+        killed = self.cluster.leader()
+        killed.kill()
+        self.addCleanup(killed.start, env=self.plain)
+        self.await_line(bench, 'leader-lost')
+        bench.send_signal(signal.SIGINT)
+        table = self.finish(bench, 0)
+        self.assertRegex(table, r'\nleader-lost +\| +\S+ +\S+ +- \|')
+        self.assertNotIn('no read', table)
 
     def test_transfers_through_one_node_are_reported(self):
         password = (self.dir / 'password').read_text().strip()
@@ -231,6 +244,8 @@ class Running(unittest.TestCase):
         (self.dir / 'app').write_text('sesame')
         app = ['--user', 'app', '--password-file', self.dir / 'app', '--duration', '300ms']
         self.finish(self.begin(*app), 3, 'every write was refused: NOPERM')
+        self.finish(self.begin(*app, '--mix', 'push=1,pop=1', '--warm-up', '3s'), 3,
+                    'every write was refused: NOPERM')
         self.finish(self.begin(*app, '--prefix', 'app:', '--mix', 'get=1,incr=1'), 3,
                     'requests were refused')
         self.finish(self.begin(*app, '--prefix', 'app:'), 0, 'refuse INFO and ROLE')

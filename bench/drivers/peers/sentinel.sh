@@ -1,10 +1,11 @@
 #!/bin/sh
 # Fault driver for a Redis with two replicas and three Sentinels, with their default timeouts
 # and no AOF. A Redis that was killed returns as a replica. Its Sentinel is not killed with it.
+# SENTINEL_DOWN_MS replaces the default of down-after-milliseconds, and scales failover-timeout.
 set -eu
 here=$(dirname -- "$(realpath -- "$0")")
 . "$here/peer.sh"
-NODES='1 2 3'
+NODES='1 2 3' DOWN_MS=${SENTINEL_DOWN_MS:-30000}
 
 clients() { echo "$(address 1):6379,$(address 2):6379,$(address 3):6379"; }
 sentinel() { # node, arguments
@@ -22,8 +23,8 @@ bind $(address "$1")
 port 26379
 protected-mode no
 sentinel monitor main $(address 1) 6379 2
-sentinel down-after-milliseconds main 30000
-sentinel failover-timeout main 180000
+sentinel down-after-milliseconds main $DOWN_MS
+sentinel failover-timeout main $((6 * DOWN_MS))
 sentinel parallel-syncs main 1
 END
     # Otherwise it takes 10 s to find them.

@@ -129,6 +129,20 @@ def follow(page, env, ports):
     return page
 
 
+def compare_settings(env, files):
+    """Run the last command of "Compare two settings" on the report that the tutorial has made."""
+    command, = re.findall(r'^    (scripts/cluster cli concordkv-bench --compare .*)',
+                          (ROOT / 'docs/MEASURING.md').read_text(), re.M)
+    *folders, _, out = command.partition('--compare')[2].split()
+    for folder in folders:
+        Path(files, folder).mkdir(parents=True)
+        shutil.copy(ROOT / 'bench-results/report.json', Path(files, folder))
+    code, got = run(command, env)
+    print(f'$ {command}', *got, sep='\n', flush=True)
+    if code != 0 or 'outage: kill' not in Path(files, out, 'compare.svg').read_text():
+        sys.exit('the comparison has failed')
+
+
 def main():
     if sys.argv[1:] not in ([], ['--write']):
         sys.exit(__doc__)
@@ -141,6 +155,7 @@ def main():
                'CONCORDKV_FILES': files, 'PATH': make_path(programs)}
         try:
             page = follow(PAGE.read_text(), env, ports)
+            compare_settings(env, files)
         finally:
             run('scripts/cluster down -v', env)
     if sys.argv[1:]:

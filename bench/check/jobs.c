@@ -1,0 +1,165 @@
+#include "bench/check/jobs.h"
+
+#include <stdlib.h>
+
+#include "bench/check/names.h"
+#include "util/array.h"
+#include "util/err.h"
+
+struct job {
+    uint64_t push_start, push_end;
+    uint64_t pop_end;           /* the earliest */
+    size_t push_line, pop_line; /* 0: there is no such request */
+    uint32_t push_list, pop_list;
+    bool is_acknowledged, is_repeated;
+};
+
+struct list {
+    uint64_t empty_at; /* the latest start of a pop that found no job */
+    uint64_t n_unknown_pops;
+};
+
+/* Both arrays are indexed by the numbers of their names. */
+struct jobs {
+    struct names *job_names, *list_names;
+    struct job *jobs;
+    struct list *lists;
+    size_t n_jobs, jobs_capacity, n_lists, lists_capacity;
+};
+
+struct jobs *jobs_new(void)
+{
+    struct jobs *j = calloc(1, sizeof *j);
+
+    if (j != NULL && ((j->job_names = names_new()) == NULL ||
+                      (j->list_names = names_new()) == NULL)) {
+        jobs_free(j);
+        return NULL;
+    }
+    return j;
+}
+
+void jobs_free(struct jobs *j)
+{
+    if (j != NULL) {
+        names_free(j->job_names);
+        names_free(j->list_names);
+        free(j->jobs);
+        free(j->lists);
+        free(j);
+    }
+}
+
+/* Both add what they do not find. NULL: out of memory. */
+static struct list *find_list(struct jobs *j, const struct jobs_request *r)
+{
+    int64_t i = names_number(j->list_names, r->list, r->list_size);
+
+    if (i < 0 || array_reserve(&j->lists, &j->lists_capacity, (size_t)i + 1,
+                               sizeof *j->lists) != 0) {
+        return NULL;
+    }
+    if ((size_t)i == j->n_lists) {
+        j->lists[j->n_lists++] = (struct list){0};
+    }
+    return &j->lists[i];
+}
+
+static struct job *find_job(struct jobs *j, const struct jobs_request *r)
+{
+    int64_t i = names_number(j->job_names, r->job, r->job_size);
+
+    if (i < 0 || array_reserve(&j->jobs, &j->jobs_capacity, (size_t)i + 1,
+                               sizeof *j->jobs) != 0) {
+        return NULL;
+    }
+    if ((size_t)i == j->n_jobs) {
+        j->jobs[j->n_jobs++] = (struct job){0};
+    }
+    return &j->jobs[i];
+}
+
+int jobs_add(struct jobs *j, const struct jobs_request *r)
+{
+    struct list *list = find_list(j, r);
+    struct job *job = r->job != NULL ? find_job(j, r) : NULL;
+
+    if (list == NULL || (r->job != NULL && job == NULL)) {
+        return ERR_NOMEM;
+    }
+    if (job == NULL) {
+        list->n_unknown_pops += r->is_unknown;
+        if (!r->is_unknown && r->start > list->empty_at) {
+            list->empty_at = r->start;
+        }
+    } else if (r->is_push) {
+        if (job->push_line != 0) {
+            return ERR_INVALID;
+        }
+        job->push_start = r->start;
+        job->push_end = r->end;
+        job->push_line = r->line;
+        job->push_list = (uint32_t)(list - j->lists);
+        job->is_acknowledged = !r->is_unknown;
+    } else {
+        job->is_repeated = job->pop_line != 0;
+        if (!job->is_repeated || r->end < job->pop_end) {
+            job->pop_end = r->end;
+            job->pop_line = r->line;
+            job->pop_list = (uint32_t)(list - j->lists);
+        }
+    }
+    return 0;
+}
+
+static void blame(struct jobs_report *out, enum jobs_verdict v, size_t line)
+{
+    if (out->n_wrong[v]++ == 0) {
+        out->lines[v] = line;
+    }
+}
+
+static bool is_invented(const struct job *job)
+{
+    return job->push_line == 0 || job->pop_list != job->push_list ||
+           job->pop_end < job->push_start;
+}
+
+int jobs_count(const struct jobs *j, struct jobs_report *out)
+{
+    uint64_t *n_missing = calloc(j->n_lists + 1, sizeof *n_missing);
+
+    if (n_missing == NULL) {
+        return ERR_NOMEM;
+    }
+    *out = (struct jobs_report){.n_lists = j->n_lists};
+    for (size_t i = 0; i < j->n_lists; i++) {
+        out->n_unknown_pops += j->lists[i].n_unknown_pops;
+    }
+    for (size_t i = 0; i < j->n_jobs; i++) {
+        const struct job *job = &j->jobs[i];
+        const struct list *list = &j->lists[job->push_list];
+        out->n_pushed += job->is_acknowledged;
+        if (job->pop_line != 0 && is_invented(job)) {
+            blame(out, JOBS_INVENTED, job->pop_line);
+        } else if (job->is_repeated) {
+            blame(out, JOBS_TWICE, job->push_line);
+        } else if (job->pop_line != 0 || !job->is_acknowledged) {
+            continue;
+        } else if (list->empty_at <= job->push_end) {
+            out->n_queued++;
+        } else if (++n_missing[job->push_list] <= list->n_unknown_pops) {
+            out->n_taken++;
+        } else {
+            blame(out, JOBS_LOST, job->push_line);
+        }
+    }
+    free(n_missing);
+    return 0;
+}
+
+bool jobs_are_wrong(const struct jobs_report *r)
+{
+    return r->n_wrong[JOBS_LOST] > 0 || r->n_wrong[JOBS_TWICE] > 0 ||
+           r->n_wrong[JOBS_INVENTED] > 0;
+}

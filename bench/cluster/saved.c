@@ -1,0 +1,384 @@
+#include "bench/cluster/saved.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <math.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <yajl/yajl_parse.h>
+#include <yajl/yajl_tree.h>
+
+#include "bench/cluster/report.h"
+#include "bench/cluster/verdict.h"
+#include "cli/output/text.h"
+
+enum { FILE_BYTES_MAX = 64 << 20, DEPTH_MAX = 16 };
+
+static const double number_limit = 1e12;
+
+/* The report that is being read. */
+static struct {
+    struct saved *run;
+    yajl_val root;
+} reading;
+
+__attribute__((noreturn)) static void fail(const char *problem,
+                                           const char *detail)
+{
+    die("cannot compare %s/report.json: %s%s; give the --out folder of a "
+        "finished run",
+        reading.run->folder, problem, detail);
+}
+
+/* ---- JSON ---- */
+
+static int on_open(void *depth)
+{
+    return ++*(int *)depth <= DEPTH_MAX;
+}
+
+static int on_close(void *depth)
+{
+    --*(int *)depth;
+    return 1;
+}
+
+/* yajl_tree has no limit for the depth, and frees a tree by recursion. */
+static bool is_shallow_json(const char *text, size_t size)
+{
+    static const yajl_callbacks callbacks = {.yajl_start_map = on_open,
+                                             .yajl_end_map = on_close,
+                                             .yajl_start_array = on_open,
+                                             .yajl_end_array = on_close};
+    int depth = 0;
+    yajl_handle yajl = yajl_alloc(&callbacks, NULL, &depth);
+    bool is_valid =
+        yajl != NULL &&
+        yajl_parse(yajl, (const unsigned char *)text, size) == yajl_status_ok &&
+        yajl_complete_parse(yajl) == yajl_status_ok;
+    yajl_free(yajl);
+    return is_valid;
+}
+
+static yajl_val parse_file(const char *folder)
+{
+    char path[PATH_MAX + 16];
+    struct stat st;
+    (void)snprintf(path, sizeof path, "%s/report.json", folder);
+    int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    if (fd < 0 || fstat(fd, &st) != 0) {
+        fail(strerror(errno), "");
+    }
+    if (!S_ISREG(st.st_mode) || st.st_size > FILE_BYTES_MAX) {
+        fail("it is not a regular file of at most 64 MiB", "");
+    }
+    char *text = calloc((size_t)st.st_size + 1, 1);
+    ssize_t size = text != NULL ? read(fd, text, (size_t)st.st_size) : -1;
+    if (size < 0) {
+        fail(strerror(errno), "");
+    }
+    close(fd);
+    yajl_val root = is_shallow_json(text, (size_t)size)
+                        ? yajl_tree_parse(text, NULL, 0)
+                        : NULL;
+    free(text);
+    if (root == NULL) {
+        fail("it is damaged, or is not JSON", "");
+    }
+    return root;
+}
+
+/* NULL if the object, or its member of this type, is missing. */
+static yajl_val find(yajl_val object, const char *name, yajl_type type)
+{
+    return yajl_tree_get(object, (const char *[]){name, NULL}, type);
+}
+
+static yajl_val need(yajl_val object, const char *name, yajl_type type)
+{
+    yajl_val member = find(object, name, type);
+    if (member == NULL) {
+        fail("its form is unknown: it has no valid member ", name);
+    }
+    return member;
+}
+
+static double number(yajl_val object, const char *name)
+{
+    double n = strtod(need(object, name, yajl_t_number)->u.number.r, NULL);
+    if (!(n >= 0 && n < number_limit)) {
+        fail("it is damaged: a number is out of range in ", name);
+    }
+    return n;
+}
+
+static size_t n_items(yajl_val v)
+{
+    return YAJL_IS_ARRAY(v)    ? v->u.array.len
+           : YAJL_IS_OBJECT(v) ? v->u.object.len
+                               : 0;
+}
+
+/* NULL unless v is a string, a number, true or false. The result is valid until
+ * the next call. */
+static const char *text_of(yajl_val v)
+{
+    static char digits[TEXT_NUMBER_MAX];
+    if (YAJL_IS_NUMBER(v)) {
+        (void)snprintf(digits, sizeof digits, "%.15g",
+                       strtod(v->u.number.r, NULL));
+        return digits;
+    }
+    return YAJL_IS_STRING(v)  ? v->u.string
+           : YAJL_IS_TRUE(v)  ? "yes"
+           : YAJL_IS_FALSE(v) ? "no"
+                              : NULL;
+}
+
+/* ---- settings ---- */
+
+const struct saved_setting *saved_setting(const struct saved *s,
+                                          const char *name)
+{
+    for (size_t i = 0; i < s->n_settings; i++) {
+        if (strcmp(s->settings[i].name, name) == 0) {
+            return &s->settings[i];
+        }
+    }
+    return NULL;
+}
+
+static bool has_part(const char *text, const char *part, const char *separator)
+{
+    size_t n = strlen(part), gap = strlen(separator);
+    while (strncmp(text, part, n) != 0 ||
+           (text[n] != '\0' && strncmp(text + n, separator, gap) != 0)) {
+        if ((text = strstr(text, separator)) == NULL) {
+            return false;
+        }
+        text += gap;
+    }
+    return true;
+}
+
+/* Add a value to a setting. One of the nodes gets each value only once. */
+static void add_setting(const char *raw_name, const char *raw, bool is_of_nodes)
+{
+    struct saved *s = reading.run;
+    const char *separator = is_of_nodes ? " or " : ",";
+    char name[SAVED_NAME_MAX], value[SAVED_VALUE_MAX];
+    if (raw == NULL || raw[0] == '\0') {
+        return;
+    }
+    err_escape(name, sizeof name, raw_name, strlen(raw_name));
+    err_escape(value, sizeof value, raw, strlen(raw));
+    const struct saved_setting *known = saved_setting(s, name);
+    if (known == NULL && s->n_settings == SAVED_ITEMS_MAX) {
+        fail("it has too many settings", "");
+    }
+    struct saved_setting *to =
+        &s->settings[known != NULL ? (size_t)(known - s->settings)
+                                   : s->n_settings++];
+    size_t used = strlen(to->value);
+    memcpy(to->name, name, sizeof name);
+    to->is_of_nodes = is_of_nodes;
+    if (!is_of_nodes || !has_part(to->value, value, separator)) {
+        (void)snprintf(to->value + used, sizeof to->value - used, "%s%s",
+                       used > 0 ? separator : "", value);
+    }
+}
+
+/* The members that are left out differ between any two runs or nodes. */
+static void take_members(yajl_val object, bool is_of_nodes)
+{
+    for (size_t i = 0; YAJL_IS_OBJECT(object) && i < n_items(object); i++) {
+        const char *name = object->u.object.keys[i];
+        yajl_val v = object->u.object.values[i];
+        if (has_part("seed node", name, " ")) {
+            continue;
+        }
+        add_setting(name, text_of(v), is_of_nodes);
+        for (size_t k = 0; YAJL_IS_ARRAY(v) && k < n_items(v); k++) {
+            add_setting(name, text_of(v->u.array.values[k]), is_of_nodes);
+        }
+    }
+}
+
+/* A report of 1.2 has the release only with the storage of each node. */
+static void take_server(void)
+{
+    const char *server = text_of(find(reading.root, "server", yajl_t_string));
+    yajl_val nodes = find(find(reading.root, "storage", yajl_t_object), "nodes",
+                          yajl_t_array);
+    char text[SAVED_VALUE_MAX];
+    for (size_t i = 0; server == NULL && i < n_items(nodes); i++) {
+        (void)snprintf(
+            text, sizeof text, "ConcordKV %s",
+            need(nodes->u.array.values[i], "release", yajl_t_string)->u.string);
+        add_setting("server", text, true);
+    }
+    add_setting("server", n_items(nodes) == 0 && !server ? "unknown" : server,
+                true);
+}
+
+/* Returns whether the mix has writes. */
+static bool take_settings(void)
+{
+    yajl_val settings = need(reading.root, "settings", yajl_t_object);
+    yajl_val mix = need(settings, "mix", yajl_t_object);
+    yajl_val options = find(reading.root, "node_options", yajl_t_object);
+    char share[SAVED_VALUE_MAX];
+    bool has_writes = false;
+    take_server();
+    for (int time = 0; time < SETUP_TIMES; time++) {
+        yajl_val nodes =
+            find(options, time == SETUP_START ? "start" : "end", yajl_t_array);
+        for (size_t i = 0; i < n_items(nodes); i++) {
+            take_members(nodes->u.array.values[i], true);
+        }
+    }
+    for (int i = 0; i < OP_KINDS; i++) {
+        if (find(mix, op_names[i], yajl_t_any) != NULL &&
+            number(mix, op_names[i]) > 0) {
+            (void)snprintf(share, sizeof share, "%s=%.0f", op_names[i],
+                           number(mix, op_names[i]));
+            add_setting("mix", share, false);
+            has_writes |= i != OP_GET;
+        }
+    }
+    take_members(settings, false);
+    take_members(find(settings, "environment", yajl_t_object), false);
+    add_setting("benchmark",
+                need(reading.root, "release", yajl_t_string)->u.string, false);
+    return has_writes;
+}
+
+/* ---- measures ---- */
+
+const struct saved_measure *saved_measure(const struct saved *s,
+                                          const char *name)
+{
+    for (size_t i = 0; i < s->n_measures; i++) {
+        if (strcmp(s->measures[i].name, name) == 0) {
+            return &s->measures[i];
+        }
+    }
+    return NULL;
+}
+
+static void add_measure(const char *name, enum saved_kind kind, double value,
+                        double spread)
+{
+    struct saved *s = reading.run;
+    if (s->n_measures == SAVED_ITEMS_MAX) {
+        fail("it has too many kinds of faults", "");
+    }
+    struct saved_measure *m = &s->measures[s->n_measures++];
+    *m = (struct saved_measure){.kind = kind, .value = value, .spread = spread};
+    (void)snprintf(m->name, sizeof m->name, "%s", name);
+}
+
+static void take_load(const char *name, enum saved_kind kind,
+                      const char *member)
+{
+    yajl_val all = need(reading.root, "all", yajl_t_object);
+    yajl_val spread = find(reading.root, "spread_of_seconds", yajl_t_object);
+    if (kind == SAVED_RATE || number(all, "ok") > 0) {
+        add_measure(name, kind, number(all, member),
+                    spread != NULL ? number(spread, member) : -1);
+    }
+}
+
+static void name_outage(yajl_val fault, char name[SAVED_NAME_MAX])
+{
+    const char *cause = need(fault, "cause", yajl_t_string)->u.string;
+    char shown[FAULT_NAME_MAX];
+    (void)snprintf(name, SAVED_NAME_MAX, "outage: %s%s, ms",
+                   err_escape(shown, sizeof shown, cause, strlen(cause)),
+                   find(fault, "at_follower", yajl_t_true) != NULL
+                       ? " of a follower"
+                       : "");
+}
+
+static void take_outages(const char *member)
+{
+    static uint64_t ns[FAULTS_MAX];
+    yajl_val list = need(reading.root, "occurrences", yajl_t_array);
+    yajl_val *faults = list->u.array.values;
+    char name[SAVED_NAME_MAX], other[SAVED_NAME_MAX];
+    if (n_items(list) > FAULTS_MAX) {
+        fail("it has too many faults", "");
+    }
+    for (size_t i = 0; i < n_items(list); i++) {
+        struct report_times times = {ns, 0};
+        name_outage(faults[i], name);
+        if (saved_measure(reading.run, name) != NULL) {
+            continue;
+        }
+        for (size_t k = i; k < n_items(list); k++) {
+            name_outage(faults[k], other);
+            if (strcmp(name, other) == 0) {
+                ns[times.n++] =
+                    (uint64_t)llround(number(faults[k], member) * 1e6);
+            }
+        }
+        add_measure(name, SAVED_OUTAGE,
+                    (double)report_quantile(&times, 0.5) / 1e6,
+                    times.n > 1 ? (double)report_spread(&times) / 1e6 : -1);
+    }
+}
+
+static void take_check(void)
+{
+    yajl_val outcomes = need(reading.root, "outcomes", yajl_t_object);
+    add_measure("failed requests", SAVED_COUNT,
+                number(outcomes, "error") + number(outcomes, "unknown"), -1);
+    if (find(reading.root, "valid", yajl_t_any) == NULL) {
+        reading.run->check = "not checked";
+        return;
+    }
+    const char *text = need(reading.root, "verdict", yajl_t_string)->u.string;
+    if (!verdict_has(text, VERDICT_WRITES_LOST) &&
+        !verdict_has(text, VERDICT_JOBS_LOST)) {
+        fail("its form is unknown: it has no valid member ", "verdict");
+    }
+    for (enum verdict_count i = 0; i <= VERDICT_JOBS_TAKEN; i++) {
+        /* The checker omits the jobs of unknown pops if there is no such pop.
+         */
+        if (i != VERDICT_JOBS_PUSHED &&
+            verdict_has(text,
+                        i == VERDICT_JOBS_TAKEN ? VERDICT_JOBS_LOST : i)) {
+            add_measure(verdict_labels[i], SAVED_COUNT,
+                        (double)verdict_get(text, i), -1);
+        }
+    }
+    reading.run->check =
+        find(reading.root, "valid", yajl_t_true) == NULL       ? "FAILED"
+        : find(reading.root, "failure", yajl_t_string) != NULL ? "incomplete"
+                                                               : "passed";
+}
+
+void saved_read(struct saved *s, const char *folder)
+{
+    reading.run = s;
+    s->folder = text_escape(folder, strlen(folder));
+    if (s->folder == NULL) {
+        die("no memory for a report");
+    }
+    reading.root = parse_file(folder);
+    bool has_writes = take_settings();
+    take_load("requests per second", SAVED_RATE, "per_second");
+    take_load("median latency, ms", SAVED_LATENCY, "p50_ms");
+    take_load("p99 latency, ms", SAVED_LATENCY, "p99_ms");
+    take_outages(has_writes ? "write_outage_ms" : "read_outage_ms");
+    take_check();
+    if (find(reading.root, "backlog_ms", yajl_t_any) != NULL) {
+        add_measure("backlog in the latency, ms", SAVED_LATENCY,
+                    number(reading.root, "backlog_ms"), -1);
+    }
+    yajl_tree_free(reading.root);
+}

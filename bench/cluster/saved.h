@@ -1,0 +1,46 @@
+/* Reads the report.json of an earlier run, of release 1.2 or later. All text of
+ * the result is printable, whatever the file contains. */
+#ifndef BENCH_CLUSTER_SAVED_H
+#define BENCH_CLUSTER_SAVED_H
+
+#include <stdbool.h>
+#include <stddef.h>
+
+enum { SAVED_ITEMS_MAX = 256, SAVED_NAME_MAX = 64, SAVED_VALUE_MAX = 256 };
+
+/* In the order of a comparison's rows. */
+enum saved_kind { SAVED_RATE, SAVED_LATENCY, SAVED_OUTAGE, SAVED_COUNT };
+
+struct saved_measure {
+    char name[SAVED_NAME_MAX];
+    enum saved_kind kind;
+    double value;
+    /* The distance between the quartiles of the seconds, or of the repeated
+     * faults; negative: unknown. */
+    double spread;
+};
+
+struct saved_setting {
+    char name[SAVED_NAME_MAX], value[SAVED_VALUE_MAX];
+    bool is_of_nodes; /* other servers do not have it */
+};
+
+struct saved {
+    char *folder;      /* escaped; lives as long as the process */
+    const char *check; /* its result, in a word or two */
+    struct saved_measure measures[SAVED_ITEMS_MAX];
+    struct saved_setting settings[SAVED_ITEMS_MAX];
+    size_t n_measures, n_settings;
+};
+
+/* Fill s, which must be zeroed. If the report is missing, damaged or of an
+ * unknown form, end the process with a message that names the file. */
+void saved_read(struct saved *s, const char *folder);
+
+/* The results are borrowed. NULL: the run has none of this name. */
+const struct saved_measure *saved_measure(const struct saved *s,
+                                          const char *name);
+const struct saved_setting *saved_setting(const struct saved *s,
+                                          const char *name);
+
+#endif
