@@ -76,7 +76,8 @@ static const char *cell_at(size_t row, size_t run, char out[CELL_MAX])
         (void)snprintf(out + n, CELL_MAX - n, " (noise)");
     } else if (first->value > 0) {
         double ratio = m->value / first->value;
-        const char *doubt = fmax(m->spread, first->spread) < 0 ? "?" : "";
+        const char *doubt =
+            m->is_spread_reliable || first->is_spread_reliable ? "" : "?";
         if (ratio >= 2) {
             (void)snprintf(out + n, CELL_MAX - n, " (%.1fx%s)", ratio, doubt);
         } else {

@@ -270,16 +270,20 @@ const struct saved_measure *saved_measure(const struct saved *s,
     return NULL;
 }
 
-static void add_measure(const char *name, enum saved_kind kind, double value,
-                        double spread)
+static struct saved_measure *add_measure(const char *name, enum saved_kind kind,
+                                         double value, double spread)
 {
     struct saved *s = reading.run;
     if (s->n_measures == SAVED_ITEMS_MAX) {
         fail("it has too many kinds of faults", "");
     }
     struct saved_measure *m = &s->measures[s->n_measures++];
-    *m = (struct saved_measure){.kind = kind, .value = value, .spread = spread};
+    *m = (struct saved_measure){.kind = kind,
+                                .value = value,
+                                .spread = spread,
+                                .is_spread_reliable = spread >= 0};
     (void)snprintf(m->name, sizeof m->name, "%s", name);
+    return m;
 }
 
 static void take_load(const char *name, enum saved_kind kind,
@@ -326,9 +330,10 @@ static void take_outages(const char *member)
                     (uint64_t)llround(number(faults[k], member) * 1e6);
             }
         }
-        add_measure(name, SAVED_OUTAGE,
-                    (double)report_quantile(&times, 0.5) / 1e6,
-                    times.n > 1 ? (double)report_spread(&times) / 1e6 : -1);
+        struct saved_measure *m = add_measure(
+            name, SAVED_OUTAGE, (double)report_quantile(&times, 0.5) / 1e6,
+            times.n > 1 ? (double)report_spread(&times) / 1e6 : -1);
+        m->is_spread_reliable = times.n > 2;
     }
 }
 

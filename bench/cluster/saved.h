@@ -18,6 +18,9 @@ struct saved_measure {
     /* The distance between the quartiles of the seconds, or of the repeated
      * faults; negative: unknown. */
     double spread;
+    /* The spread is of at least three values. That of two can be small by
+     * accident, so it shows noise, but not its absence. */
+    bool is_spread_reliable;
 };
 
 struct saved_setting {

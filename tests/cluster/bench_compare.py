@@ -66,10 +66,13 @@ class Compare(unittest.TestCase):
         del self.report['spread_of_seconds']
         for fault in self.report['occurrences']:
             fault['write_outage_ms'] += 1000
-        rows = self.compare(OLD, near, self.save('far'))
-        self.assertEqual(rows['requests per second'], ['299', '310 (noise)', '310 (+4%?)'])
+        far = self.save('far')
+        self.report['occurrences'] *= 2
+        rows = self.compare(OLD, near, far, self.save('repeated'))
+        self.assertEqual(rows['requests per second'][:3], ['299', '310 (noise)', '310 (+4%?)'])
         self.assertEqual(rows['median latency, ms'][1], '3.80 (-50%)')
-        self.assertEqual(rows['outage: kill, ms'], ['26.5', '46.5 (noise)', '1046.5 (39.5x)'])
+        self.assertEqual(rows['outage: kill, ms'],
+                         ['26.5', '46.5 (noise)', '1046.5 (39.5x?)', '1046.5 (39.5x)'])
         self.assertIn('The runs have the same settings', self.text)
 
     def test_losses_and_options_of_nodes_are_listed(self):
