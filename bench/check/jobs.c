@@ -5,6 +5,7 @@
 #include "bench/check/names.h"
 #include "util/array.h"
 #include "util/err.h"
+#include "util/number.h"
 
 struct job {
     uint64_t push_start, push_end;
@@ -14,9 +15,20 @@ struct job {
     bool is_acknowledged, is_repeated;
 };
 
+struct event {
+    uint64_t at, detail;
+};
+
+struct events {
+    struct event *items;
+    size_t n, capacity;
+};
+
 struct list {
-    uint64_t empty_at; /* the latest start of a pop that found no job */
-    uint64_t n_unknown_pops;
+    uint64_t empty_at;          /* the latest start of an empty pop */
+    struct events empty_pops;   /* at their end; the detail is their start */
+    struct events unknown_pops; /* at their start */
+    struct events missing_jobs; /* at the end of the push, with its line */
 };
 
 /* Both arrays are indexed by the numbers of their names. */
@@ -42,6 +54,11 @@ struct jobs *jobs_new(void)
 void jobs_free(struct jobs *j)
 {
     if (j != NULL) {
+        for (size_t i = 0; i < j->n_lists; i++) {
+            free(j->lists[i].empty_pops.items);
+            free(j->lists[i].unknown_pops.items);
+            free(j->lists[i].missing_jobs.items);
+        }
         names_free(j->job_names);
         names_free(j->list_names);
         free(j->jobs);
@@ -79,6 +96,16 @@ static struct job *find_job(struct jobs *j, const struct jobs_request *r)
     return &j->jobs[i];
 }
 
+static int add_event(struct events *e, uint64_t at, uint64_t detail)
+{
+    int rc = array_reserve(&e->items, &e->capacity, e->n + 1, sizeof *e->items);
+
+    if (rc == 0) {
+        e->items[e->n++] = (struct event){at, detail};
+    }
+    return rc;
+}
+
 int jobs_add(struct jobs *j, const struct jobs_request *r)
 {
     struct list *list = find_list(j, r);
@@ -87,12 +114,14 @@ int jobs_add(struct jobs *j, const struct jobs_request *r)
     if (list == NULL || (r->job != NULL && job == NULL)) {
         return ERR_NOMEM;
     }
+    if (job == NULL && r->is_unknown) {
+        return add_event(&list->unknown_pops, r->start, 0);
+    }
     if (job == NULL) {
-        list->n_unknown_pops += r->is_unknown;
-        if (!r->is_unknown && r->start > list->empty_at) {
-            list->empty_at = r->start;
-        }
-    } else if (r->is_push) {
+        list->empty_at = number_max(list->empty_at, r->start);
+        return add_event(&list->empty_pops, r->end, r->start);
+    }
+    if (r->is_push) {
         if (job->push_line != 0) {
             return ERR_INVALID;
         }
@@ -125,20 +154,58 @@ static bool is_invented(const struct job *job)
            job->pop_end < job->push_start;
 }
 
-int jobs_count(const struct jobs *j, struct jobs_report *out)
+static int compare_events(const void *a, const void *b)
 {
-    uint64_t *n_missing = calloc(j->n_lists + 1, sizeof *n_missing);
+    const struct event *x = a, *y = b;
+    return x->at < y->at ? -1 : x->at > y->at;
+}
 
-    if (n_missing == NULL) {
-        return ERR_NOMEM;
+/* The many empty pops of a history are usually in order already. */
+static void sort_events(struct events *e)
+{
+    for (size_t i = 1; i < e->n; i++) {
+        if (e->items[i].at < e->items[i - 1].at) {
+            qsort(e->items, e->n, sizeof *e->items, compare_events);
+            return;
+        }
     }
+}
+
+/* Give each missing job the earliest unknown pop that is left. The job is lost
+ * if the list was found empty between its push and the start of that pop. */
+static void count_missing(struct list *list, struct jobs_report *out)
+{
+    const struct events *empty = &list->empty_pops;
+    const struct events *unknown = &list->unknown_pops;
+    uint64_t empty_at = 0;
+    size_t e = 0, u = 0;
+
+    sort_events(&list->empty_pops);
+    sort_events(&list->unknown_pops);
+    sort_events(&list->missing_jobs);
+    for (size_t i = 0; i < list->missing_jobs.n; i++) {
+        const struct event *job = &list->missing_jobs.items[i];
+        while (u < unknown->n && e < empty->n &&
+               empty->items[e].at < unknown->items[u].at) {
+            empty_at = number_max(empty_at, empty->items[e++].detail);
+        }
+        if (u < unknown->n && empty_at <= job->at) {
+            u++;
+        } else {
+            blame(out, JOBS_LOST, (size_t)job->detail);
+        }
+    }
+    out->n_taken += u;
+    out->n_unknown_pops += unknown->n;
+    list->missing_jobs.n = 0;
+}
+
+int jobs_count(struct jobs *j, struct jobs_report *out)
+{
     *out = (struct jobs_report){.n_lists = j->n_lists};
-    for (size_t i = 0; i < j->n_lists; i++) {
-        out->n_unknown_pops += j->lists[i].n_unknown_pops;
-    }
     for (size_t i = 0; i < j->n_jobs; i++) {
         const struct job *job = &j->jobs[i];
-        const struct list *list = &j->lists[job->push_list];
+        struct list *list = &j->lists[job->push_list];
         out->n_pushed += job->is_acknowledged;
         if (job->pop_line != 0 && is_invented(job)) {
             blame(out, JOBS_INVENTED, job->pop_line);
@@ -148,13 +215,14 @@ int jobs_count(const struct jobs *j, struct jobs_report *out)
             continue;
         } else if (list->empty_at <= job->push_end) {
             out->n_queued++;
-        } else if (++n_missing[job->push_list] <= list->n_unknown_pops) {
-            out->n_taken++;
-        } else {
-            blame(out, JOBS_LOST, job->push_line);
+        } else if (add_event(&list->missing_jobs, job->push_end,
+                             job->push_line) != 0) {
+            return ERR_NOMEM;
         }
     }
-    free(n_missing);
+    for (size_t i = 0; i < j->n_lists; i++) {
+        count_missing(&j->lists[i], out);
+    }
     return 0;
 }
 

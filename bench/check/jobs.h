@@ -5,11 +5,12 @@
  * - A job is missing if no pop has delivered it, and a pop that began after its
  *   acknowledgement found the list empty. Without that pop it may still be
  *   queued.
- * - Each pop with an unknown outcome accounts for one missing job of its list.
- *   The other missing jobs are lost.
+ * - Each pop with an unknown outcome accounts for one missing job of its list,
+ *   unless that job was missing before the pop began. The others are lost.
  *
  * Calling sequence: jobs_new; jobs_add for each request, in any order;
- * jobs_count. Time and memory are linear in the number of jobs. */
+ * jobs_count. Time and memory are linear in the number of requests, except that
+ * missing jobs and pops without a job are sorted if they are out of order. */
 #ifndef BENCH_CHECK_JOBS_H
 #define BENCH_CHECK_JOBS_H
 
@@ -46,7 +47,7 @@ void jobs_free(struct jobs *j);
 /* Errors: ERR_INVALID, the job is pushed a second time; ERR_NOMEM. */
 int jobs_add(struct jobs *j, const struct jobs_request *r);
 /* Errors: ERR_NOMEM. */
-int jobs_count(const struct jobs *j, struct jobs_report *out);
+int jobs_count(struct jobs *j, struct jobs_report *out);
 bool jobs_are_wrong(const struct jobs_report *r);
 
 #endif

@@ -98,6 +98,21 @@ static void test_jobs_unknown_pop_takes_one_job_of_its_list(void **state)
           (struct expected){.lost = 1});
 }
 
+static void test_jobs_missing_before_an_unknown_pop_are_lost(void **state)
+{
+    (void)state;
+    check(OPS("1 push a 7 ok", "2 pop a null ok", "3 pop a null unknown",
+              "4 pop a null ok"),
+          (struct expected){.lost = 1});
+    check(OPS("1 push a 7 ok", "2 pop a null ok", "2 pop a null unknown"),
+          (struct expected){.taken = 1});
+    /* The late pops can have taken job 9, but neither 7 nor 8. */
+    check(OPS("1 pop a null unknown", "2 push a 7 ok", "3 push a 8 ok",
+              "4 pop a null ok", "5 push a 9 ok", "6 pop a null unknown",
+              "7 pop a null unknown", "8 pop a null ok"),
+          (struct expected){.lost = 1, .taken = 2});
+}
+
 static void test_jobs_delivered_twice_are_found(void **state)
 {
     (void)state;
@@ -138,6 +153,7 @@ int main(void)
         cmocka_unit_test(test_jobs_correct_histories_pass),
         cmocka_unit_test(test_jobs_missing_after_an_empty_pop_are_lost),
         cmocka_unit_test(test_jobs_unknown_pop_takes_one_job_of_its_list),
+        cmocka_unit_test(test_jobs_missing_before_an_unknown_pop_are_lost),
         cmocka_unit_test(test_jobs_delivered_twice_are_found),
         cmocka_unit_test(test_jobs_never_pushed_are_found),
         cmocka_unit_test(test_jobs_invalid_pushes_are_rejected),
