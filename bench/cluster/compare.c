@@ -13,7 +13,7 @@ enum {
     CELL_MAX = 64,
     LEFT = 24,
     PANEL_WIDTH = (SVG_WIDTH - LEFT) / 2,
-    BAR_WIDTH = PANEL_WIDTH - 180, /* the rest is for its letter and number */
+    BAR_WIDTH = PANEL_WIDTH - 216, /* the rest is for its letter and number */
     BAR_STEP = 17
 };
 
@@ -158,7 +158,7 @@ static void print_settings(FILE *out)
         }
     }
     if (head[0] != '\0') {
-        (void)fputs("The runs have the same settings.\n", out);
+        (void)fputs("The reports record the same settings.\n", out);
     }
 }
 
@@ -325,5 +325,5 @@ void compare_runs(char *const *folders, size_t n, const char *out)
     }
     results_open(out);
     const char *chart = results_write_comparison(print_table, draw_chart);
-    printf("\nchart: %s/%s\n", out, chart);
+    printf("\nchart: %s/%s\n", results_folder(), chart);
 }

@@ -234,7 +234,7 @@ static bool start(struct connection *c, uint64_t intended, uint64_t now)
     }
     op->client = (uint16_t)(c->number * load.options.pipeline + slot);
     op->start = now;
-    op->wait_us = (uint32_t)((now - intended) / 1000);
+    op->wait_us = (uint32_t)number_min((now - intended) / 1000, UINT32_MAX);
     put_request(c, op);
     c->n_in_flight++;
     load.n_in_flight++;

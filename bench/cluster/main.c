@@ -17,6 +17,7 @@
 #include "bench/cluster/target.h"
 #include "bench/cluster/variables.h"
 #include "cli/output/clock.h"
+#include "util/number.h"
 #include "util/password.h"
 
 enum { EXIT_WRONG = 1, EXIT_FAILED, EXIT_REFUSED };
@@ -116,11 +117,29 @@ static void fill_and_warm_up(void)
     }
 }
 
+/* Without --rate, only the run shows that its --duration is too long. */
+static void warn_of_early_end(uint64_t n_measured)
+{
+    static bool has_warned;
+    if (has_warned || options.rate > 0 || n_measured == 0) {
+        return;
+    }
+    double ns = (double)(now_ns() - report.begin);
+    double full_ns = ns * HISTORY_MEASURED_MAX / (double)n_measured;
+    if (ns > (double)NS_PER_S && full_ns < (double)options.duration_ns) {
+        has_warned = true;
+        live_note("warning: a run holds at most 20 million requests, so this "
+                  "one will fail after about %.0f s; lower --duration, or give "
+                  "--rate",
+                  full_ns / (double)NS_PER_S);
+    }
+}
+
 static void measure(void)
 {
     bool is_observing = options.cluster == NULL;
     bool has_end = options.duration_ns > 0 || options.until_stopped;
-    uint64_t n_ops_max = history.n_ops + HISTORY_MEASURED_MAX;
+    uint64_t n_before = history.n_ops;
     /* Space for the requests in flight, the last reads and the empty pops. */
     uint64_t n_reserved =
         2 * (uint64_t)LOAD_CLIENTS_MAX + load_count_keys(&options.load);
@@ -140,12 +159,13 @@ static void measure(void)
             changes_step(now_ns());
         }
         failure = faults_step(now_ns());
+        warn_of_early_end(history.n_ops - n_before);
         if (!has_end && faults_are_done()) {
             has_end = true;
             end = now_ns() + options.faults.gap_ns;
         }
         if (failure == NULL &&
-            (history.n_ops > n_ops_max ||
+            (history.n_ops - n_before > HISTORY_MEASURED_MAX ||
              history.n_ops + load_count_queued() + n_reserved >
                  HISTORY_OPS_MAX)) {
             failure =
@@ -262,6 +282,24 @@ static void ask_setup(enum setup_time time, enum monitor_question question)
     }
 }
 
+/* Returns whether each list was found empty. */
+static bool drain(void)
+{
+    unsigned rate = options.load.setup_rate;
+    if (load_count_queued() > (rate > 0 ? number_min(rate, 10000) : 10000)) {
+        live_note("draining about %" PRIu64 " jobs", load_count_queued());
+    }
+    if (!run_phase(LOAD_DRAIN) && clock_take_interrupt() != 0) {
+        if (options.cluster != NULL) {
+            die("interrupted"); /* the signal may have reached the nodes too */
+        }
+        /* A pop that is abandoned would fail the exact check. */
+        run_phase(LOAD_STOP);
+    }
+    load_abandon();
+    return load_is_drained();
+}
+
 /* Without these reads, the loss of a last write or job would go unnoticed. */
 static void read_back(void)
 {
@@ -269,15 +307,9 @@ static void read_back(void)
     if (!run_phase(LOAD_READ_ALL)) {
         problem = "the keys could not be read at the end, so the verdict may "
                   "miss lost writes";
-    } else if (load_has_jobs(&options.load)) {
-        if (load_count_queued() > 10000) {
-            live_note("draining about %" PRIu64 " jobs", load_count_queued());
-        }
-        if (!run_phase(LOAD_DRAIN) || !load_is_drained()) {
-            problem = "the lists could not be drained at the end, so the "
-                      "verdict may miss lost jobs";
-            load_abandon();
-        }
+    } else if (load_has_jobs(&options.load) && !drain()) {
+        problem = "the lists could not be drained at the end, so the verdict "
+                  "may miss lost jobs";
     }
     failure = failure != NULL ? failure : problem;
 }
@@ -326,19 +358,21 @@ static int conclude(void)
     report.failure = failure;
     if (options.out != NULL) {
         chart = results_write(&report, &history);
+        failure = report.failure;
     }
+    bool has_passed = report.verdict[0] == '\0' || report.is_valid;
     if (options.is_json) {
         report_print_json(&report, stdout);
         setup_warn(&report.setup, stderr);
         report_print_backlog(&report, stderr);
-    } else if (options.is_summary && (chart == NULL || report.is_valid)) {
+    } else if (options.is_summary && has_passed) {
         report_print_summary(&report, stdout);
     } else {
         report_print_table(&report, stdout);
     }
     if (chart != NULL && !options.is_json) {
-        printf("\nchart: %s/%s\nreport, history: %s\n", options.out, chart,
-               options.out);
+        printf("\nchart: %s/%s\nreport, history: %s\n", results_folder(), chart,
+               results_folder());
     }
     if (fflush(stdout) != 0) {
         failure = "cannot write the report to the standard output";
@@ -351,9 +385,7 @@ static int conclude(void)
     if (failure != NULL) {
         live_note("concordkv-bench: %s", failure);
     }
-    return chart != NULL && !report.is_valid &&
-                   (!report.is_undecided || failure == NULL)
-               ? EXIT_WRONG
+    return !has_passed && (!report.is_undecided || failure == NULL) ? EXIT_WRONG
            : failure != NULL      ? EXIT_FAILED
            : report.n_refused > 0 ? EXIT_REFUSED
                                   : 0;

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "bench/cluster/options.h"
 #include "bench/cluster/recovery.h"
 #include "bench/cluster/verdict.h"
 #include "util/number.h"
@@ -270,12 +271,11 @@ void report_compute(struct report *r, const struct history *h)
             continue;
         }
         r->outcomes[op->outcome]++;
-        if (op->wait_us * UINT64_C(1000) > r->backlog_ns) {
-            r->backlog_ns = op->wait_us * UINT64_C(1000);
-        }
         r->has_writes |= op_is_write(op);
         has_reads |= !op_is_write(op);
         if (op->outcome == OUTCOME_OK) {
+            r->backlog_ns =
+                number_max(r->backlog_ns, op->wait_us * UINT64_C(1000));
             add_latency(&r->all, op);
             add_latency(&r->kinds[op->kind], op);
             if (op_is_write(op)) {
@@ -304,7 +304,10 @@ const char *report_verdict(const struct report *r)
 {
     bool has_jobs = verdict_has(r->verdict, VERDICT_JOBS_PUSHED);
     if (r->verdict[0] == '\0') {
-        return "Not checked: add --out DIR to check for lost writes";
+        return r->options->out == NULL
+                   ? "Not checked: add --out DIR to check for lost writes"
+                   : "Not checked: the history was not saved, or its check "
+                     "did not finish";
     }
     if (r->is_undecided) {
         return verdict_has(r->verdict, VERDICT_JOBS_QUEUED)
@@ -320,7 +323,10 @@ const char *report_verdict(const struct report *r)
                    : "Incomplete run, but the recorded history is linearizable";
     }
     if (verdict_get(r->verdict, VERDICT_JOBS_TAKEN) > 0) {
-        return "Passed, but pops with an unknown outcome took jobs";
+        return "Passed, but pops with an unknown outcome may have taken jobs";
+    }
+    if (has_jobs && verdict_get(r->verdict, VERDICT_JOBS_PUSHED) == 0) {
+        return "Passed, but no job was pushed";
     }
     return !has_jobs ? "Linearizable: no acknowledged write was lost"
            : verdict_has(r->verdict, VERDICT_WRITES_LOST)
@@ -425,20 +431,29 @@ const char *report_backlog(const struct report *r, char out[REPORT_LINE_MAX])
     for (int i = 0; i < OUTCOMES; i++) {
         n_ended += (double)r->outcomes[i];
     }
-    if (n_ended < r->wanted_rate * (seconds - 1)) {
+    /* If the cluster kept up before its faults, their outage is the cause of
+     * the requests that are missing, and a lower rate is no remedy. */
+    double excused_s = r->healthy_rate >= RECOVERY_SHARE * r->wanted_rate
+                           ? (double)report_outages(r)->stop_ns / 1e9
+                           : 0;
+    if (n_ended < r->wanted_rate * (seconds - excused_s - 1)) {
         (void)snprintf(out, REPORT_LINE_MAX,
                        "the run reached %.0f of %.0f requests per second, so "
                        "the latencies include a backlog",
                        n_ended / seconds, r->wanted_rate);
         return "lower --rate";
     }
-    if (r->backlog_ns > NS_PER_S) {
-        (void)snprintf(out, REPORT_LINE_MAX,
-                       "the latencies include a backlog of up to %.1f s in the "
-                       "benchmark",
-                       (double)r->backlog_ns / (double)NS_PER_S);
-        return "unless an outage was as long, lower --rate or use an idle "
-               "machine";
+    if (r->backlog_ns <= NS_PER_S) {
+        return NULL;
     }
-    return NULL;
+    uint64_t outage = faults_count() > 0
+                          ? report_outages(r)->outage[report_worst_fault(r)]
+                          : 0;
+    (void)snprintf(out, REPORT_LINE_MAX,
+                   "the latencies include a backlog of up to %.1f s in the "
+                   "benchmark",
+                   (double)r->backlog_ns / (double)NS_PER_S);
+    return r->backlog_ns <= outage + outage / 10
+               ? "these requests waited for the end of an outage"
+               : "unless a node was slow, lower --rate or use an idle machine";
 }

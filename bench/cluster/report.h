@@ -84,7 +84,7 @@ struct report {
      * median and p99 of their latencies. */
     struct report_times rates, medians, p99s;
     uint64_t recovery_ns[FAULTS_MAX]; /* of each fault; see recovery.h */
-    uint64_t backlog_ns;              /* the longest that a request was late */
+    uint64_t backlog_ns;              /* the longest wait of an ok request */
     char verdict[REPORT_TEXT_MAX];    /* of the checker; "": not checked */
     int is_valid;                     /* its result */
     bool is_undecided;                /* too many steps, or jobs not drained */
@@ -117,7 +117,7 @@ bool report_shows_recovery(const struct report *r, unsigned fault);
  * Returns false if none is shown. */
 bool report_recovery(const struct report *r, char out[REPORT_LINE_MAX]);
 /* Write a warning in lower case if a backlog of over 1 s dominates the
- * latencies, and return its remedy. Otherwise return NULL. */
+ * latencies, and return its remedy or cause. Otherwise return NULL. */
 const char *report_backlog(const struct report *r, char out[REPORT_LINE_MAX]);
 
 /* The next three print parts of the summary, as complete lines: what was

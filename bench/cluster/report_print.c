@@ -526,6 +526,9 @@ void report_print_json(struct report *r, FILE *out)
         json_bool(&w, "valid", r->is_valid);
         json_text(&w, "verdict", r->verdict);
     }
+    if (r->is_undecided) {
+        json_bool(&w, "undecided", true);
+    }
     report_json_settings(r, &w);
     setup_json(&r->setup, &w);
     report_json_storage(r, &w);

@@ -11,21 +11,31 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "bench/cluster/live.h"
 #include "bench/cluster/loop.h"
 #include "bench/cluster/paths.h"
+#include "cli/output/text.h"
 
 /* Exit codes of concordkv-check. */
 enum { CHECK_WRONG = 1, CHECK_UNDECIDED = 3 };
 
 static const char *results;
+static char *shown; /* results, escaped */
 static char checker[PATH_MAX];
+/* The arguments of results_write. */
+static struct report *report;
+static const struct history *history;
 
 void results_open(const char *folder)
 {
     results = folder;
+    shown = text_escape(folder, strlen(folder));
+    if (shown == NULL) {
+        die("no memory for the results");
+    }
     if ((mkdir(folder, 0755) != 0 && errno != EEXIST) ||
         access(folder, W_OK | X_OK) != 0) {
-        die("cannot write to %s: %s; choose another --out", folder,
+        die("cannot write to %s: %s; choose another --out", shown,
             strerror(errno));
     }
     (void)snprintf(checker, sizeof checker, "%s/concordkv-check",
@@ -35,13 +45,18 @@ void results_open(const char *folder)
     }
 }
 
+const char *results_folder(void)
+{
+    return shown;
+}
+
 void results_lock(void)
 {
     static int fd; /* open until the exit */
     fd = open(results, O_RDONLY | O_CLOEXEC);
     if (fd >= 0 && flock(fd, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK) {
         die("%s has the nodes of a running benchmark; choose another --out",
-            results);
+            shown);
     }
 }
 
@@ -54,20 +69,25 @@ static char *path_of(const char *name, char path[PATH_MAX])
     return path;
 }
 
-static FILE *create(const char *name, char path[PATH_MAX])
+/* A file that cannot be written completely is reported and deleted. */
+static bool write_file(const char *name, void (*print)(FILE *))
 {
+    char path[PATH_MAX];
     FILE *f = fopen(path_of(name, path), "we");
-    if (f == NULL) {
-        die("cannot create %s: %s", path, strerror(errno));
+    bool is_open = f != NULL;
+    if (is_open) {
+        print(f);
+        bool has_failed = ferror(f) != 0;
+        if (fclose(f) == 0 && !has_failed) {
+            return true;
+        }
     }
-    return f;
-}
-
-static void finish(FILE *f, const char *path)
-{
-    if (ferror(f) != 0 || fclose(f) != 0) {
-        die("cannot write %s: %s", path, strerror(errno));
+    live_note("concordkv-bench: cannot write %s/%s: %s", shown, name,
+              strerror(errno));
+    if (is_open) {
+        (void)unlink(path);
     }
+    return false;
 }
 
 /* Run a program and keep the start of what it prints. Returns its exit code, or
@@ -100,39 +120,61 @@ static int run(const char *const *args, char *output, size_t size)
                : -1;
 }
 
-static void check_history(struct report *r, const struct history *h)
+static void print_history(FILE *f)
 {
-    char path[PATH_MAX];
-    FILE *f = create("history.jsonl", path);
-    for (size_t i = 0; i < h->n_ops; i++) {
-        history_print(f, history_at(h, i));
+    for (size_t i = 0; i < history->n_ops && ferror(f) == 0; i++) {
+        history_print(f, history_at(history, i));
     }
     for (unsigned i = 0; i < faults_count(); i++) {
         fault_print(f, faults_at(i));
     }
-    finish(f, path);
+}
+
+static void print_json(FILE *f)
+{
+    report_print_json(report, f);
+}
+
+static void print_table(FILE *f)
+{
+    report_print_table(report, f);
+}
+
+static void draw_chart(FILE *f)
+{
+    report_draw(report, history, f);
+}
+
+static bool check_history(struct report *r)
+{
+    char path[PATH_MAX];
+    path_of("history.jsonl", path);
     int code =
         run(r->must_be_exact ? (const char *[]){checker, "--exact", path, NULL}
                              : (const char *[]){checker, path, NULL},
             r->verdict, sizeof r->verdict);
     if (code != 0 && code != CHECK_WRONG && code != CHECK_UNDECIDED) {
-        die("the check of %s failed: %s", path,
-            code < 0 ? "it was killed" : r->verdict);
+        live_note("concordkv-bench: the check of %s/history.jsonl failed: %s",
+                  shown, code < 0 ? "it was killed" : r->verdict);
+        r->verdict[0] = '\0';
+        return false;
     }
     r->is_valid = code == 0;
     r->is_undecided = code == CHECK_UNDECIDED;
+    return true;
 }
 
 /* Make a PNG of a chart, if possible. Returns the name of the better file. */
 static const char *convert(const char *svg_name, const char *png_name)
 {
     char svg[PATH_MAX], png[PATH_MAX], message[256];
-    path_of(svg_name, svg);
-    /* Delete the chart of an earlier run. */
-    (void)unlink(path_of(png_name, png));
     int code = run((const char *[]){"rsvg-convert", "-z", "2", "-b", "white",
-                                    "-o", png, svg, NULL},
+                                    "-o", path_of(png_name, png),
+                                    path_of(svg_name, svg), NULL},
                    message, sizeof message);
+    if (code != 0) {
+        (void)unlink(png); /* incomplete, or of an earlier comparison */
+    }
     if (code > 0) {
         (void)fprintf(stderr, "warning: no %s: %s", png_name, message);
     }
@@ -141,29 +183,33 @@ static const char *convert(const char *svg_name, const char *png_name)
 
 const char *results_write(struct report *r, const struct history *h)
 {
+    static const char *const earlier[] = {"report.json", "report.txt",
+                                          "chart.svg", "chart.png"};
     char path[PATH_MAX];
-    check_history(r, h);
-    FILE *f = create("report.json", path);
-    report_print_json(r, f);
-    finish(f, path);
-    f = create("report.txt", path);
-    report_print_table(r, f);
-    finish(f, path);
-    f = create("chart.svg", path);
-    report_draw(r, h, f);
-    finish(f, path);
-    return convert("chart.svg", "chart.png");
+    const char *failure = r->failure;
+    report = r;
+    history = h;
+    /* No file of an earlier run may remain alongside those of this run. */
+    for (size_t i = 0; i < sizeof earlier / sizeof *earlier; i++) {
+        (void)unlink(path_of(earlier[i], path));
+    }
+    if (!write_file("history.jsonl", print_history) || !check_history(r)) {
+        r->failure = failure != NULL ? failure : "the history was not checked";
+    }
+    if (write_file("report.json", print_json) &&
+        write_file("report.txt", print_table) &&
+        write_file("chart.svg", draw_chart)) {
+        return convert("chart.svg", "chart.png");
+    }
+    r->failure = failure != NULL ? failure : "the results were not saved";
+    return NULL;
 }
 
 const char *results_write_comparison(void (*print)(FILE *),
                                      void (*draw)(FILE *))
 {
-    char path[PATH_MAX];
-    FILE *f = create("compare.txt", path);
-    print(f);
-    finish(f, path);
-    f = create("compare.svg", path);
-    draw(f);
-    finish(f, path);
+    if (!write_file("compare.txt", print) || !write_file("compare.svg", draw)) {
+        die("the comparison was not saved; choose another --out");
+    }
     return convert("compare.svg", "compare.png");
 }

@@ -15,6 +15,7 @@
 #include "bench/cluster/report.h"
 #include "bench/cluster/verdict.h"
 #include "cli/output/text.h"
+#include "util/value.h"
 
 enum { FILE_BYTES_MAX = 64 << 20, DEPTH_MAX = 16 };
 
@@ -82,8 +83,9 @@ static yajl_val parse_file(const char *folder)
         fail(strerror(errno), "");
     }
     close(fd);
-    yajl_val root = is_shallow_json(text, (size_t)size)
-                        ? yajl_tree_parse(text, NULL, 0)
+    size_t mark = value_bom_size(text, (size_t)size);
+    yajl_val root = is_shallow_json(text + mark, (size_t)size - mark)
+                        ? yajl_tree_parse(text + mark, NULL, 0)
                         : NULL;
     free(text);
     if (root == NULL) {
@@ -352,17 +354,17 @@ static void take_check(void)
         fail("its form is unknown: it has no valid member ", "verdict");
     }
     for (enum verdict_count i = 0; i <= VERDICT_JOBS_TAKEN; i++) {
-        /* The checker omits the jobs of unknown pops if there is no such pop.
-         */
-        if (i != VERDICT_JOBS_PUSHED &&
-            verdict_has(text,
-                        i == VERDICT_JOBS_TAKEN ? VERDICT_JOBS_LOST : i)) {
+        /* A count of jobs that the checker has omitted is 0. */
+        bool is_known =
+            verdict_has(text, i > VERDICT_JOBS_LOST ? VERDICT_JOBS_LOST : i);
+        if (is_known && i != VERDICT_JOBS_PUSHED) {
             add_measure(verdict_labels[i], SAVED_COUNT,
                         (double)verdict_get(text, i), -1);
         }
     }
     reading.run->check =
-        find(reading.root, "valid", yajl_t_true) == NULL       ? "FAILED"
+        find(reading.root, "undecided", yajl_t_true) != NULL   ? "undecided"
+        : find(reading.root, "valid", yajl_t_true) == NULL     ? "FAILED"
         : find(reading.root, "failure", yajl_t_string) != NULL ? "incomplete"
                                                                : "passed";
 }

@@ -52,7 +52,7 @@ static bool is_allowed(const char *at, size_t size)
              (uint8_t)at[2] >= 0xbe);
 }
 
-void svg_escape(FILE *out, const char *text, size_t size)
+static void escape(FILE *out, const char *text, size_t size)
 {
     for (size_t i = 0; i < size;) {
         size_t n = text_utf8_size(text + i, size - i);
@@ -100,7 +100,7 @@ void svg_paragraph(int x, int *y, enum svg_font font, const char *text,
                                        fonts[font].em);
         (void)fprintf(out, "<text x=\"%d\" y=\"%d\">", x,
                       *y += fonts[font].height);
-        svg_escape(out, text, n);
+        escape(out, text, n);
         (void)fputs("</text>", out);
         text += n + (text[n] == ' ' || text[n] == '\n');
     }

@@ -28,8 +28,6 @@ void svg_open(struct svg *s);
 /* Write the document to `file`. title and the rules of style are markup. */
 void svg_close(struct svg *s, const char *title, const char *style, FILE *file);
 
-/* Write any bytes as the content of an element. */
-void svg_escape(FILE *out, const char *text, size_t size);
 /* Draw any bytes below *y, from x to the margin, and move *y down. Lines break
  * at a newline, at a space if possible, or else within a word. */
 void svg_paragraph(int x, int *y, enum svg_font font, const char *text,

@@ -174,8 +174,7 @@ static void ask_setup(const struct endpoint *node, bool is_concordkv,
 void target_ask_setup(const struct run_options *o, struct setup *s,
                       enum setup_time time, bool is_concordkv)
 {
-    s->n_nodes = o->nodes.n_items;
-    for (size_t i = 0; i < s->n_nodes; i++) {
+    for (size_t i = 0; i < o->nodes.n_items; i++) {
         struct setup_node *n = &s->nodes[time][i];
         ask_setup(&o->nodes.items[i], is_concordkv, n);
         if (n->id == 0 && n->server[0] != '\0') {

@@ -24,7 +24,7 @@ class Compare(unittest.TestCase):
     def save(self, name, text=None):
         (self.dir / name).mkdir()
         text = json.dumps(self.report) if text is None else text
-        (self.dir / name / 'report.json').write_text(text)
+        (self.dir / name / 'report.json').write_bytes(text.encode())
         return name
 
     def run_bench(self, *words, code=0):
@@ -73,7 +73,7 @@ class Compare(unittest.TestCase):
         self.assertEqual(rows['median latency, ms'][1], '3.80 (-50%)')
         self.assertEqual(rows['outage: kill, ms'],
                          ['26.5', '46.5 (noise)', '1046.5 (39.5x?)', '1046.5 (39.5x)'])
-        self.assertIn('The runs have the same settings', self.text)
+        self.assertIn('The reports record the same settings', self.text)
 
     def test_losses_and_options_of_nodes_are_listed(self):
         verdict = self.report['verdict'].replace('lost   0', 'lost   7')
@@ -84,6 +84,10 @@ class Compare(unittest.TestCase):
         self.assertEqual(rows['check'], ['passed', 'FAILED', 'passed'])
         self.assertIn('differ:\n  sync: always (A, C); always or batch (B)\n\n', self.text)
 
+    def test_report_that_an_editor_has_saved_is_read(self):
+        text = '\ufeff' + json.dumps(self.report, indent=2).replace('\n', '\r\n')
+        self.assertEqual(self.compare(OLD, self.save('edited', text)), self.compare(OLD, OLD))
+
     def test_foreign_text_stays_text(self):
         markup = '<script>&\x1b[2J\uffff'
         self.report['server'] = self.report['occurrences'][0]['cause'] = markup
@@ -91,6 +95,7 @@ class Compare(unittest.TestCase):
         self.compare(OLD, self.save(markup + 'W' * 200))
         self.assertNotIn('\x1b', self.text)
         self.assertGreaterEqual(''.join(self.chart).count('<script>&'), 5)
+        self.assertNotIn('\x1b', self.run_bench(f'--compare={OLD}', OLD, '--out', markup))
 
     def test_bad_reports_are_named(self):
         (self.dir / 'pipe').mkdir()

@@ -15,6 +15,7 @@ import subprocess
 import sys
 import tempfile
 import threading
+import time
 import unittest
 import xml.etree.ElementTree as tree
 from pathlib import Path
@@ -142,10 +143,13 @@ class Case(unittest.TestCase):
 
 
 class Controls(Case):
-    def start(self, flaws, *options, mix='push=60,pop=40'):
+    def connect(self, flaws, *options):
         self.server = self.enterContext(Queues(flaws))
         self.begin('-e', f'{HOST}:{self.server.port}', '--no-watch', '--connections', '1',
-                   '--rate', '1000', '--mix', mix, '--until-stopped', '--out', 'out', *options)
+                   '--out', 'out', *options)
+
+    def start(self, flaws, *options, mix='push=60,pop=40'):
+        self.connect(flaws, '--rate', '1000', '--mix', mix, '--until-stopped', *options)
         first = self.server.counts['RPUSH']
         until(lambda: self.server.counts['RPUSH'] > first + 40, 'jobs are pushed')
 
@@ -181,7 +185,7 @@ class Controls(Case):
     def test_unknown_push_and_pop_are_reported(self):
         self.check({('RPUSH', 30): hang_up, ('LPOP', 1): hang_up}, 0, '--seed', '1',
                    unknown_pops=1, of_unknown_pops=1)
-        self.assertIn('Passed, but pops with an unknown outcome took jobs', self.text)
+        self.assertIn('Passed, but pops with an unknown outcome may have taken jobs', self.text)
 
     def test_plain_retries_lose_and_repeat_jobs(self):
         self.check({('RPUSH', 30): hang_up, ('LPOP', 1): hang_up}, 1, '--seed', '1',
@@ -192,12 +196,44 @@ class Controls(Case):
         self.assertIn('could not be drained', self.finish(1)['failure'])
 
     def test_drain_that_does_not_finish_fails(self):
-        self.start({'LPOP': refuse}, '--setup-rate', '5', mix='push=1')
+        self.start({'LPOP': refuse, 'empty': refuse()}, '--setup-rate', '5', mix='push=1')
         self.bench.send_signal(signal.SIGINT)
         self.await_text('first error')
         self.assertGreater(self.finish(2)['jobs']['not_drained'], 0)
         self.assertIn('Undecided: the lists were not drained', self.text)
         self.assertFalse(self.server.lists)
+
+    def test_interrupted_drain_waits_for_its_pops(self):
+        def interrupt(_, reply):
+            self.bench.send_signal(signal.SIGINT)
+            time.sleep(0.2)
+            return reply
+
+        self.start({('LPOP', 1): interrupt}, '--retry', 'plain', mix='push=1')
+        jobs = self.finish(2)['jobs']
+        self.assertEqual(jobs['unknown_pops'], 0)
+        self.assertGreater(jobs['not_drained'], 0)
+        self.assertRegex(subprocess.check_output([BENCH, '--compare', 'out', 'out', '--out', 'out'],
+                                                 cwd=self.dir, text=True), '\ncheck +undecided ')
+
+    def test_run_without_pushes_claims_no_delivery(self):
+        self.connect({}, '--mix', 'pop=1', '--until-stopped')
+        until(lambda: len(self.server.lists) == 4, 'each list is popped')
+        self.finish(0)
+        self.assertIn('Passed, but no job was pushed', self.text)
+
+    def test_duration_that_is_too_long_at_full_speed_is_reported(self):
+        self.connect({}, '--mix', 'push=1,pop=1', '--think-time', '2ms', '--duration', '8000h')
+        self.await_text('this one will fail after about')
+
+    def test_report_survives_a_history_that_does_not_fit(self):
+        (self.dir / 'out').mkdir()
+        (self.dir / 'out/history.jsonl').symlink_to('/dev/full')
+        self.start({})
+        self.assertNotIn('valid', self.finish(2))
+        self.await_text('history.jsonl: No space left')
+        self.await_text('Not checked: the history was not saved')
+        self.assertFalse((self.dir / 'out/history.jsonl').exists())
 
 
 class Sentinel(ConfiguredRedis):
