@@ -101,6 +101,7 @@ def ctl(f: Family) -> None:
     add_verb(f, 'scan', 'scan', '--scan', n, result=lines)
     add_verb(f, 'scan-prefix', 'scan @a:', '--scan --pattern @a:*', n, result=lines)
     add_verb(f, 'scan-values', 'scan --values', for_each('@*', 'mget'), n)
+    add_verb(f, 'usage', 'usage --quiet', '--memkeys', n)
     add_verb(f, 'keys', 'keys *', 'keys *', n)
     refill = add_bulk_verbs(f, n, [f'SET {key} {value}' for key, value in records], {
         'tsv': lambda: table('\t'), 'csv': lambda: table(','),
@@ -148,6 +149,24 @@ def add_listener(f: Family, name: str, ours: str, theirs: str, n: int,
     f.custom(name, turn, n, setup=setup, has_gateway=False, n_rounds=3, warms_up=False)
 
 
+def add_top(f: Family, n: int) -> None:
+    """Add top beside MONITOR, while n requests arrive. Both tools then stop."""
+    parts = [f.encode([f'GET @k{j % 50}' for j in range(i, i + 100)]) for i in range(0, n, 100)]
+
+    def turn(side: Side, _: int) -> None:
+        tool = side.start(command_line(side, 'top --watch --interval 200ms', 'monitor'))
+        until(lambda: b'flags=O' in side.main.pipeline(f.encode('CLIENT LIST')), 'monitor')
+        for part in parts:
+            side.main.pipeline(part)
+        size = side.file('out').stat().st_size
+        side.main.pipeline(parts[0])
+        until(lambda: side.file('out').stat().st_size > size, 'report')
+        side.note_peak(tool)
+        os.kill(tool.pid, signal.SIGTERM)
+        side.finish(tool, (0, 130, -signal.SIGTERM))
+    f.custom('top', turn, n, has_gateway=False, n_rounds=3, warms_up=False)
+
+
 def ctl_calls(f: Family) -> None:
     n, value = f.size(2000), f.text(f.size(100))
     f.fill([*many('RPUSH @l', 5 * n, f.member), f'SET @k {value}'])
@@ -160,6 +179,7 @@ def ctl_calls(f: Family) -> None:
     script = ''.join(f'hset @h {f.pick(n)} {i}\nhget @h {f.pick(n)}\n' for i in range(n // 40))
     add_verb(f, 'shell', 'shell', '', n // 20, our_input='script', their_input='script',
              setup=lambda side: (side.servers.folder / 'script').write_text(f.expand(script)))
+    add_top(f, 5 * n)
     add_listener(f, 'subscribe', 'subscribe @c', 'subscribe @c', n,
                  lambda i: f'PUBLISH @c event{i}')
     add_listener(f, 'watch', 'watch @w', 'psubscribe __keyspace*:@w*', n,

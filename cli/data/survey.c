@@ -161,7 +161,7 @@ void survey_run(struct survey *s, struct transfer *t,
         }
     }
     s->is_shard = t->client.info.node_id == 0 && is_shard(t);
-    if (wanted == SURVEY_ALL) {
+    if (wanted == SURVEY_ALL && t->code == EXIT_CODE_OK) {
         count_unread(s, t, denied);
     }
 }

@@ -7,6 +7,7 @@
 #include "cli/cluster/client.h"
 #include "cli/cluster/scan.h"
 #include "cli/data/fetch.h"
+#include "cli/data/prefix.h"
 #include "cli/output/clock.h"
 #include "cli/output/json_write.h"
 #include "cli/verb/effect.h"
@@ -28,24 +29,6 @@ struct scan_verb {
     bool needs_header; /* --long on a terminal, until the first key */
     struct err_info info;
 };
-
-/* A glob pattern for all keys that begin with prefix, or for only that key
- * (caller frees). */
-static char *prefix_pattern(const char *prefix, bool is_exact)
-{
-    char *pattern = malloc(2 * strlen(prefix) + 2);
-    char *to = pattern;
-    for (; pattern != NULL && *prefix != '\0'; prefix++) {
-        if (strchr("*?[]\\", *prefix) != NULL) {
-            *to++ = '\\';
-        }
-        *to++ = *prefix;
-    }
-    if (pattern != NULL) {
-        strcpy(to, is_exact ? "" : "*");
-    }
-    return pattern;
-}
 
 static void print_key(const struct invocation *in, const redisReply *key,
                       const redisReply *value)

@@ -105,6 +105,8 @@ expect 0 '^NODE +LOOP P99 +MAX +COMPACTIONS' stats --interval 50ms
 expect 0 '"loop_us_max":[1-9].*"compaction_us_p99":[1-9]' stats \
     --interval 50ms -o json
 expect 5 'refused' stats --endpoints 127.0.0.1:1
+expect 0 '^GROUP +DB +KEYS +MEMORY' usage
+expect 0 ' reads/s, ' top --interval 50ms
 expect 0 '^NODE +FILE +FIRST +LAST +USED +STATE' log list
 expect 0 '"used":[0-9]+,"state":"active","bytes":[1-9]' log list -o json
 expect 0 '^all +request-timeout-ms +5000' config get 'request-t*'

@@ -28,6 +28,7 @@ STORY = [
     ('watch', 'following revision'), ('subscribe', 'listening'), ('psubscribe', 'listening'),
     ('lock', r'^\d+$'),
     ('del', '^2$'), ('import', 'imported 1 '), ('export', 'exported 2 '), ('status', 'leader'),
+    ('usage', r'^\(total\) '), ('top', '^3 of 3 nodes'),
     ('stats', 'WRITES/S'), ('leader', r'^127.0.0.1:\d+$'), ('leader transfer', '^ *2 '),
     ('compact', 'SNAPSHOT'), ('backup', ''), ('verify', ''), ('doctor', 'share a host'),
     'start_gateway', ('gateway list', 'connected'), ('gateway end', ''), ...,

@@ -312,7 +312,8 @@ class Login(Case):
         node = self.node(TLS + ' --password-file good/password')
         Path('one.tsv').write_text('k\tv\n')
         for verb in ('put k v', 'scan', 'status', 'stats --interval 1ms', 'leader',
-                     'wait-healthy', 'member list', 'config get sync',
+                     'wait-healthy', 'member list', 'config get sync', 'usage',
+                     'top --interval 1ms',
                      'import one.tsv', 'export all.tsv', 'backup copy'):
             verb = '--cacert good/ca.crt ' + verb
             self.assertIn('set --password-file', ctl(verb, at=[node], code=3))
