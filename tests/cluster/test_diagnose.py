@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""`concordctl usage` and `top` find what is planted in a cluster. Arguments: concordctl concordkv."""
+"""`concordctl usage` and `top` find what is planted. Arguments: concordctl concordkv."""
 import contextlib
 import json
 import re
@@ -155,7 +155,6 @@ class Diagnose(unittest.TestCase):
         reader = self.enterContext(Connection(gateway.port))
         writer = self.enterContext(Connection(self.follower.port))
         reader.call('CLIENT', 'SETNAME', 'shop')
-        self.leader.call('EVAL', SLOW, 1, 'slow:key', SECRET)
         self.addCleanup(self.leader.call, 'DEL', 'hot:count', 'big:value')
 
         def load():
@@ -179,6 +178,7 @@ class Diagnose(unittest.TestCase):
         self.assertEqual(counts('clients', 'address'),
                          {reads: (65, 65, 0), writes: (32, 0, 2), 'lua': (30, 0, 30)})
         self.assertEqual(found['clients'][0]['name'], 'shop')
+        self.leader.call('EVAL', SLOW, 1, 'slow:key', SECRET)
         slowest = self.json('top --interval 10ms --limit 1000')['slowest']
         self.assertIn(('eval', ['slow:key']), [(row['command'], row['keys']) for row in slowest])
         text = self.ctl('top --interval 10ms --limit 1000')
@@ -206,12 +206,12 @@ class Diagnose(unittest.TestCase):
         self.assertEqual([row['prefix'] for row in found['prefixes']], ['hot:a:'])
 
     def test_missing_right_is_named_with_rules_that_work(self):
-        for name, verb, missing in ('u', 'usage', 'dbsize'), ('t', 'top --interval 10ms', 'monitor'):
+        for name, verb, right in ('u', 'usage', 'dbsize'), ('t', 'top --interval 10ms', 'monitor'):
             self.leader.call('ACL', 'SETUSER', name, 'on', '>' + SECRET, '+info')
             self.ctl('wait-healthy')
             how = {'env': {'CONCORDKV_USER': name, 'CONCORDKV_PASSWORD': SECRET}}
             message = self.ctl(verb, code=3, **how)
-            self.assertIn(missing, message)
+            self.assertIn(right, message)
             rules = shlex.split(re.search('ACL SETUSER NAME (.*)', message)[1])
             self.leader.call('ACL', 'SETUSER', name, *rules)
             self.ctl('wait-healthy')
