@@ -33,6 +33,7 @@
     X(recent_write_ms, "log_recent_write_ms")                                  \
     X(oldest_write_ms, "log_oldest_write_ms")                                  \
     X(snapshot_index, "snapshot_index")                                        \
+    X(snapshot_bytes, "snapshot_bytes")                                        \
     X(install_done, "snapshot_install_bytes_done")                             \
     X(install_total, "snapshot_install_bytes_total")                           \
     X(keys, "keys")                                                            \

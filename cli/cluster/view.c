@@ -5,11 +5,22 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
 
 #include "cli/cluster/client.h"
 #include "cli/cluster/race.h"
 #include "cli/output/clock.h"
 #include "cli/output/listing.h"
+#include "util/number.h"
+
+enum {
+    TABLE_COLUMNS = 100,
+    /* The longest address that fits with large numbers: in the complete table,
+       and without TERM and APPLIED. */
+    SHORT_ADDRESS = 20,
+    LONG_ADDRESS = 37,
+    COPIED_COLUMNS = 9
+};
 
 static bool is_known(const struct cluster_view *view, const char *cluster_id,
                      uint64_t id)
@@ -564,6 +575,13 @@ static void list_node(struct listing *l, const struct cluster_view *view,
         listing_none(l);
     }
     list_number(l, info, INFO_keys);
+    list_number(l, info, INFO_memory_bytes);
+    /* The files of the log include its free and preallocated segments. */
+    if (info_has(info, INFO_log_size_bytes)) {
+        listing_number(l, info->log_size_bytes + info->snapshot_bytes);
+    } else {
+        listing_none(l);
+    }
     list_number(l, info, INFO_log_used_bytes);
     if (info->has_clock_offset) {
         listing_offset_ms(l, info->clock_offset_ms);
@@ -575,7 +593,6 @@ static void list_node(struct listing *l, const struct cluster_view *view,
     list_number(l, info, INFO_commit_index);
     list_number(l, info, INFO_log_size_bytes);
     list_number(l, info, INFO_snapshot_index);
-    list_number(l, info, INFO_memory_bytes);
     list_number(l, info, INFO_uptime_s);
     list_text(l, info->cluster_id);
     list_text(l, info->version);
@@ -591,29 +608,36 @@ void cluster_view_print(const struct cluster_view *view,
 {
     /* Progress of nodes that fetch a snapshot. */
     bool install = false;
+    size_t extra = 0; /* the width of ADDRESS and COPIED */
     for (size_t i = 0; i < view->n_nodes; i++) {
+        char address[ENDPOINT_TEXT_MAX];
+        endpoint_format(address, &view->nodes[i].endpoint);
+        extra = number_max(extra, strlen(address));
         install = install || view->nodes[i].info.install_total > 0;
     }
+    extra += install ? COPIED_COLUMNS : 0;
+    bool is_crowded = !hash && extra > SHORT_ADDRESS;
     const struct column columns[] = {
         {"node_id", "ID", COLUMN_NUMBER},
         {"address", "ADDRESS", COLUMN_TEXT},
         {"raft_role", "ROLE", COLUMN_TEXT},
-        {"raft_term", hash ? NULL : "TERM", COLUMN_NUMBER},
-        {"raft_applied_index", "APPLIED", COLUMN_NUMBER},
+        {"raft_term", hash || is_crowded ? NULL : "TERM", COLUMN_NUMBER},
+        {"raft_applied_index", is_crowded ? NULL : "APPLIED", COLUMN_NUMBER},
         {"lag", "LAG", COLUMN_NUMBER},
         {"copied_percent", install ? "COPIED %" : NULL, COLUMN_NUMBER},
         {"keys", hash ? NULL : "KEYS", COLUMN_NUMBER},
-        {"log_used_bytes", hash ? NULL : "LOG", COLUMN_BYTES},
+        {"used_memory_rss", hash ? NULL : "MEMORY", COLUMN_BYTES},
+        {"disk_used_bytes", hash ? NULL : "DISK", COLUMN_BYTES},
+        {"log_used_bytes", NULL, COLUMN_BYTES},
         {"clock_offset_ms", hash ? NULL : "CLOCK", COLUMN_NUMBER},
         {"state_hash", hash ? "STATE HASH" : NULL, COLUMN_TEXT},
         {"raft_leader_id", NULL, COLUMN_NUMBER},
         {"raft_commit_index", NULL, COLUMN_NUMBER},
         {"log_size_bytes", NULL, COLUMN_BYTES},
         {"snapshot_index", NULL, COLUMN_NUMBER},
-        {"used_memory_rss", NULL, COLUMN_BYTES},
         {"uptime_in_seconds", NULL, COLUMN_NUMBER},
         {"cluster_id", NULL, COLUMN_TEXT},
-        {"version", NULL, COLUMN_TEXT},
+        {"version", hash ? NULL : "RELEASE", COLUMN_TEXT},
         {"error", NULL, COLUMN_TEXT},
         {"closed_by", NULL, COLUMN_TEXT},
         {"raft_leader_change_reason", NULL, COLUMN_TEXT},
@@ -628,5 +652,13 @@ void cluster_view_print(const struct cluster_view *view,
     for (size_t i = 0; i < view->n_nodes; i++) {
         list_node(&l, view, &view->nodes[i]);
     }
-    listing_close(&l);
+    /* Neither a very long address nor a hash is cut. */
+    size_t width = TABLE_COLUMNS + number_excess(extra, LONG_ADDRESS);
+    struct winsize terminal = {0};
+    (void)ioctl(fileno(writer->out), TIOCGWINSZ, &terminal);
+    if (hash || (terminal.ws_col > 0 && terminal.ws_col < width)) {
+        listing_close(&l);
+    } else {
+        listing_close_width(&l, width);
+    }
 }

@@ -502,6 +502,7 @@ void snapshots_get_compaction(const struct snapshots *s,
     out->first_index = raftlog_first_index(s->log);
     out->frame_bytes = raftlog_frame_bytes(s->log, out->first_index);
     out->kept_bytes = raftlog_kept_bytes(s->log, s->index, &out->kept_ms);
+    out->holders = retention_holders(s);
     out->reserve_bytes = base_bytes_max(s);
     out->n_early_releases = s->retention.n_early_releases;
     out->heal = s->heal.report;

@@ -293,6 +293,8 @@ bool retention_backup_lacks(const struct snapshots *s, uint64_t index);
 void retention_reset_stats(struct retention *t);
 /* Release what the newest snapshot covers and the options do not retain. */
 void retention_release(struct snapshots *s);
+/* See compaction_stats.holders. */
+unsigned retention_holders(const struct snapshots *s);
 /* Whether there are files that only their age retains. */
 bool retention_can_release_early(const struct snapshots *s);
 void retention_log_progress(struct snapshots *s,

@@ -168,20 +168,23 @@ static uint64_t trailing_entries(const struct snapshots *s, uint64_t index)
                                                s->log, index, bytes)));
 }
 
+/* How many entries log_retention_ms asks for. */
+static uint64_t recent_entries(const struct snapshots *s, uint64_t index)
+{
+    uint64_t ms = s->options->log_retention_ms;
+
+    return ms == 0
+               ? 0
+               : number_excess(
+                     index, number_max(raftlog_release_point_by_age(s->log, ms),
+                                       raftlog_first_index(s->log) - 1));
+}
+
 /* keep, raised to what log_retention_ms and the backups ask for. */
 static uint64_t add_requested(const struct snapshots *s, uint64_t index,
                               uint64_t keep)
 {
-    if (s->options->log_retention_ms > 0) {
-        uint64_t old =
-            raftlog_release_point_by_age(s->log, s->options->log_retention_ms);
-        uint64_t released = raftlog_first_index(s->log) - 1;
-        uint64_t recent;
-        old = old > released ? old : released;
-        recent = old < index ? index - old : 0;
-        keep = recent > keep ? recent : keep;
-    }
-    keep = add_readers(s, index, keep);
+    keep = add_readers(s, index, number_max(keep, recent_entries(s, index)));
     return limit_bytes(s, index, keep, s->options->log_retention_bytes);
 }
 
@@ -225,6 +228,32 @@ static uint64_t entries_to_keep(const struct snapshots *s, uint64_t index)
         keep,
         limit_bytes(s, index, 1, 2 * raftlog_budget(s->log)->file_bytes_max));
     return number_max(keep, serve_needed_entries(s, index));
+}
+
+unsigned retention_holders(const struct snapshots *s)
+{
+    uint64_t index = s->index, limit = s->options->log_retention_bytes;
+    uint64_t n_held = number_excess(index + 1, raftlog_first_index(s->log));
+    unsigned holders = 0;
+
+    if (n_held <= 1 || s->installer != NULL) {
+        return 0;
+    }
+    const uint64_t keeps[RETENTION_N_HOLDERS] = {
+        [RETENTION_SAVE] = hold_is_active(s) ? n_held : 0,
+        [RETENTION_FOLLOWER] = serve_needed_entries(s, index),
+        [RETENTION_BACKUP] =
+            limit_bytes(s, index, add_readers(s, index, 0), limit),
+        [RETENTION_AGE] =
+            number_max(limit_bytes(s, index, recent_entries(s, index), limit),
+                       entries_to_restore(s, index)),
+        [RETENTION_TRAILING] =
+            limit_bytes(s, index, trailing_entries(s, index), limit)};
+
+    for (unsigned i = 0; i < RETENTION_N_HOLDERS; i++) {
+        holders |= keeps[i] > 1 && 2 * keeps[i] >= n_held ? 1U << i : 0;
+    }
+    return holders;
 }
 
 bool retention_holds_new_entries(const struct snapshots *s, uint64_t index)

@@ -278,6 +278,21 @@ enum compaction_output {
     COMPACTION_OUTPUTS
 };
 
+/* The reasons to retain log that a snapshot covers: X(NAME, word in INFO). */
+#define RETENTION_HOLDERS(X)                                                   \
+    X(SAVE, "save")                                                            \
+    X(FOLLOWER, "follower")                                                    \
+    X(BACKUP, "backup")                                                        \
+    X(AGE, "age")                                                              \
+    X(TRAILING, "trailing")
+
+enum retention_holder {
+#define RETENTION_ENUM(name, word) RETENTION_##name,
+    RETENTION_HOLDERS(RETENTION_ENUM)
+#undef RETENTION_ENUM
+        RETENTION_N_HOLDERS
+};
+
 struct compaction_stats {
     uint64_t pending_entries, pending_bytes; /* since the last snapshot */
     unsigned superseded_percent;             /* of these bytes */
@@ -300,6 +315,8 @@ struct compaction_stats {
     uint64_t kept_ms;          /* since the oldest of them was sealed */
     uint64_t n_early_releases; /* because the disk was full */
     uint64_t n_deltas, delta_bytes; /* of the chain */
+    /* Bit i: holder i alone retains at least half of the covered entries. */
+    unsigned holders;
     struct heal_stats heal;
 };
 void snapshots_get_compaction(const struct snapshots *s,

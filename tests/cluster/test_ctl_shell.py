@@ -224,15 +224,18 @@ class Shell(unittest.TestCase):
         self.assertEqual(self.keys(), [])
 
     def test_stats_has_titles_units_and_the_log_of_status(self):
+        def used_log():
+            return json.loads(self.ctl('status -o json'))[0]['log_used_bytes']
         self.ctl('put a 1')
         for _ in range(100):  # the log may grow between the calls
-            size = self.ctl('status').split()[-4:-2]
+            size = used_log()
             tables = [text.splitlines() for text in self.ctl('stats --interval 10ms').split('\n\n')]
-            if size == self.ctl('status').split()[-4:-2]:
+            if size == used_log():
                 break
         self.assertEqual([table[0][-1] for table in tables], [':'] * 3)
         self.assertRegex(tables[0][2], r'\d (us|ms|s) ')
-        self.assertEqual(tables[1][2].split()[-2:], size)
+        number, unit = tables[1][2].split()[-2:]
+        self.assertAlmostEqual(float(number), size / 1024 ** 'BKM'.index(unit[0]), delta=0.1)
 
 
 unittest.main()

@@ -166,12 +166,15 @@ static void test_cluster_view_table_has_a_row_for_each_node(void **state)
     struct cluster_view *view = view_make();
     memset(&view->nodes[2].info, 0, sizeof(view->nodes[2].info));
     view->nodes[2].reachable = false;
-    check_print(
-        view, false, false,
-        "ID  ADDRESS  ROLE      TERM  APPLIED  LAG  KEYS      LOG   CLOCK\n"
-        " 1  n1:7000  follower     5      100    0     1  2.0 KiB  -1.2 s\n"
-        " 2  n2:7000  leader       5      100    0     1  2.0 KiB  -1.2 s\n"
-        " -  n3:7000  down         -        -    -     -        -       -\n");
+    check_print(view, false, false,
+                "ID  ADDRESS  ROLE      TERM  APPLIED  LAG  KEYS  MEMORY  DISK "
+                "  CLOCK  RELEASE\n"
+                " 1  n1:7000  follower     5      100    0     1       -     - "
+                " -1.2 s  -\n"
+                " 2  n2:7000  leader       5      100    0     1       -     - "
+                " -1.2 s  -\n"
+                " -  n3:7000  down         -        -    -     -       -     - "
+                "      -  -\n");
     check_print(view, false, true,
                 "ID  ADDRESS  ROLE      APPLIED  LAG  STATE HASH\n"
                 " 1  n1:7000  follower      100    0  aa\n"
@@ -197,11 +200,12 @@ static void test_cluster_view_json_has_the_names_of_info(void **state)
         "\"raft_role\":\"follower\",\"raft_term\":5,"
         "\"raft_applied_index\":100,\"lag\":0,"
         "\"copied_percent\":null,\"keys\":1,"
+        "\"used_memory_rss\":null,\"disk_used_bytes\":null,"
         "\"log_used_bytes\":2048,\"clock_offset_ms\":-1250,"
         "\"state_hash\":\"aa\","
         "\"raft_leader_id\":2,\"raft_commit_index\":100,"
         "\"log_size_bytes\":null,"
-        "\"snapshot_index\":50,\"used_memory_rss\":null,"
+        "\"snapshot_index\":50,"
         "\"uptime_in_seconds\":null,\"cluster_id\":null,"
         "\"version\":null,\"error\":null,"
         "\"closed_by\":null,\"raft_leader_change_reason\":null,"
