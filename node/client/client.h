@@ -29,6 +29,7 @@
 #include "node/client/blocking/turn.h"
 #include "node/client/commands/wait.h"
 #include "node/client/changes/watch.h"
+#include "node/client/trial_times.h"
 #include "node/session/core.h"
 
 struct client {
@@ -51,6 +52,7 @@ struct clients {
     struct access access;
     struct channel_index channels;
     struct publisher publisher;
+    struct trial_times trial_times;
     struct changes changes; /* the command CHANGES */
     struct watch_table watches;
     struct wait_list waits;

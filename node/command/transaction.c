@@ -6,6 +6,7 @@
 
 #include "node/command/encoding.h"
 #include "node/command/elements.h"
+#include "node/command/laps.h"
 #include "node/command/source.h"
 #include "util/err.h"
 
@@ -294,8 +295,8 @@ void transaction_shorten(struct buffer *reply, size_t start, uint32_t n)
     buffer_close(&copy);
 }
 
-void transaction_run(const struct transaction *t, struct command_env *env,
-                     struct bytes *argv, struct buffer *reply)
+static void run_commands(const struct transaction *t, struct command_env *env,
+                         struct bytes *argv, struct buffer *reply)
 {
     struct byte_reader commands =
         byte_reader(t->commands.data, t->commands.size);
@@ -306,14 +307,6 @@ void transaction_run(const struct transaction *t, struct command_env *env,
     bool is_enclosed = false;
     uint32_t argc;
 
-    if (!watches_hold(t, env)) {
-        resp_null_array(reply);
-        return;
-    }
-    if ((t->flags & COMMAND_IMPORTS) != 0) {
-        source_run_batch(t, env, argv, reply);
-        return;
-    }
     resp_array(reply, t->n_commands);
     for (uint32_t i = 0; i < t->n_commands && env->error == 0; i++) {
         size_t from = buffer_size(reply);
@@ -350,6 +343,7 @@ void transaction_run(const struct transaction *t, struct command_env *env,
         } else {
             run(command, env, argc, argv, reply);
         }
+        laps_end(env->laps, command->code);
         if (env->is_unlogged && end_at_limit(reply, start, from)) {
             break;
         }
@@ -359,4 +353,24 @@ void transaction_run(const struct transaction *t, struct command_env *env,
     }
     env->reply_max = reply_max;
     env->begins_request = false;
+}
+
+void transaction_run(const struct transaction *t, struct command_env *env,
+                     struct bytes *argv, struct buffer *reply)
+{
+    struct laps *laps = t->is_batch ? NULL : env->laps;
+    bool holds = watches_hold(t, env);
+    uint64_t watch_us =
+        laps != NULL && t->n_watches > 0 ? laps_take_us(laps) : 0;
+
+    if (!holds) {
+        resp_null_array(reply);
+    } else if ((t->flags & COMMAND_IMPORTS) != 0) {
+        source_run_batch(t, env, argv, reply);
+    } else {
+        run_commands(t, env, argv, reply);
+    }
+    if (laps != NULL) {
+        laps_put(laps, COMMAND_CODE_EXEC, watch_us + laps_take_us(laps));
+    }
 }

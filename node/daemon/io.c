@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "node/daemon/protection.h"
+#include "node/net/fine_clock.h"
 #include "node/net/run_clock.h"
 #include "node/net/server_log.h"
 
@@ -210,6 +211,7 @@ int daemon_io_init(struct daemon *d)
     d->io.ctx = d;
     d->io.now_ms = io_now_ms;
     d->io.now_us = io_now_us;
+    d->io.fine_us = fine_clock_us;
     d->io.coarse_us = io_coarse_us;
     d->io.paused_ms = io_paused_ms;
     d->io.boot_us = io_boot_us;

@@ -29,6 +29,7 @@ struct eval_call {
     unsigned db;
     uint32_t argc;
     const struct bytes *argv;
+    uint64_t us; /* of its execution; 0 without command_env.laps */
     bool has_failed;
     enum rights_result right; /* it has run only with RIGHTS_ALLOWED */
     struct bytes denied;      /* the key or channel that was not allowed */

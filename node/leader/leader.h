@@ -45,9 +45,10 @@ struct leader_events {
      * read or trial may begin before replica_events.applied; a request of
      * another node has got an entry by then (receipts.h). */
     void (*unlogged)(void *ctx, const struct proposal *p, bool is_applying);
-    /* A trial has run a script for `us` microseconds. The callback must not use
-     * the store. */
-    void (*tried)(void *ctx, const struct proposal *request, uint64_t us);
+    /* A trial has replaced a request by its result, and `laps` has the times of
+     * its commands. request is NULL when the trial ends. The callback must not
+     * use the store. */
+    void (*tried)(void *ctx, const struct proposal *request);
     /* The subscribers, as in replica_events.listeners. A trial only counts
      * them, and sends no messages. */
     const struct command_events *(*listeners)(void *ctx);
@@ -66,6 +67,7 @@ struct leader_events {
     /* A trial has replaced a write of this node by `result`, an encoded
      * proposal. Writes that the callback proposes can join that trial. */
     void (*recorded)(void *ctx, uint64_t request_id, struct bytes result);
+    struct laps *laps; /* retained; NULL exactly if `tried` is */
 };
 
 /* events is copied. NULL: out of memory. */

@@ -103,8 +103,10 @@ void machine_apply(struct machine *m, const struct proposal *p,
 
     machine_advance_clock(m, p->clock_ms);
     e->proposal = p;
-    e->env = (struct command_env){
-        .store = m->store, .events = events, .now_ms = m->clock_ms};
+    e->env = (struct command_env){.store = m->store,
+                                  .events = events,
+                                  .laps = m->laps,
+                                  .now_ms = m->clock_ms};
     e->outcome.reply = &e->reply;
     e->outcome.n_expired = e->outcome.n_expired_keys = 0;
     store_get_counts(m->store, &e->outcome.before);
@@ -116,6 +118,11 @@ void machine_apply(struct machine *m, const struct proposal *p,
     } else {
         work_at_once(m, MACHINE_APPLYING, run, end);
     }
+}
+
+void machine_set_laps(struct machine *m, struct laps *laps)
+{
+    m->laps = laps;
 }
 
 const struct command_env *machine_applied_env(const struct machine *m)

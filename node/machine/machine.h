@@ -155,6 +155,8 @@ void machine_advance_clock(struct machine *m, uint64_t clock_ms);
 void machine_apply(struct machine *m, const struct proposal *p,
                    const struct command_events *events,
                    machine_applied_cb *done, void *ctx);
+/* Set command_env.laps for the next entries. laps is retained, or NULL. */
+void machine_set_laps(struct machine *m, struct laps *laps);
 /* The environment of the entry that was applied last, for its counters. */
 const struct command_env *machine_applied_env(const struct machine *m);
 
@@ -199,6 +201,8 @@ uint64_t machine_pause(struct machine *m);
 
 /* The time that the paused work has run so far; 0: no work is paused. */
 uint64_t machine_work_us(const struct machine *m);
+/* The sum of all pauses that have ended; valid as long as the machine. */
+const uint64_t *machine_paused_us(const struct machine *m);
 /* Run the next step of work that has paused. */
 void machine_continue(struct machine *m);
 

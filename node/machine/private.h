@@ -49,6 +49,8 @@ struct machine {
     store_touch_cb touch;
     void *touch_ctx;
     machine_large_step_cb *large_step; /* may be NULL */
+    struct laps *laps;                 /* for entries; may be NULL */
+    uint64_t paused_us;                /* see machine_paused_us */
     struct machine_work work;
     struct machine_window window;
     struct machine_entry entry;

@@ -25,7 +25,9 @@ static uint64_t pause_after(struct machine *m, uint64_t step_us)
         return w->used_us + us;
     }
     w->used_us += us;
+    uint64_t from_us = w->step_us + us;
     fiber_pause(w->fiber);
+    m->paused_us += w->step_us - from_us;
     return w->used_us;
 }
 
@@ -111,6 +113,11 @@ void work_at_once(struct machine *m, enum machine_state state, fiber_cb *run,
 uint64_t machine_work_us(const struct machine *m)
 {
     return m->work.run != NULL ? m->work.used_us : 0;
+}
+
+const uint64_t *machine_paused_us(const struct machine *m)
+{
+    return &m->paused_us;
 }
 
 void machine_continue(struct machine *m)

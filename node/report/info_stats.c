@@ -98,7 +98,7 @@ void info_put_stats(struct report *r, const struct info_facts *f)
     report_number(r, "total_error_replies", s->n_error_replies,
                   "error_replies_total", "Replies that are errors.");
     report_number(r, "slow_requests", s->n_slow, "slow_requests_total",
-                  "Requests that reached --slowlog-log-slower-than.");
+                  "Commands that ran for --slowlog-log-slower-than.");
     report_number(r, "returned_elements", s->n_returned,
                   "returned_elements_total",
                   "Elements put back because their blocked client had gone.");

@@ -135,9 +135,9 @@ static void on_unlogged(void *ctx, const struct proposal *p, bool is_applying)
     }
 }
 
-static void on_tried(void *ctx, const struct proposal *request, uint64_t us)
+static void on_tried(void *ctx, const struct proposal *request)
 {
-    slowlog_add_script(ctx, request, us);
+    trial_times_add(ctx, request);
 }
 
 static void on_caught(void *ctx, struct bytes error)
@@ -154,6 +154,7 @@ static void on_called(void *ctx, const struct eval_call *call)
         return;
     }
     core_count_call(s, call->command);
+    core_calls(s, call->command)->us += call->us;
     core_calls(s, call->command)->n_failed += call->has_failed;
     if (!list_is_empty(&s->clients->monitors.all)) {
         monitor_show_call(s, call);
@@ -197,7 +198,8 @@ int service_new(const struct service_options *options, const struct node_io *io,
                   &(struct leader_events){
                       &service->core, on_may_skip_log, on_unlogged, on_tried,
                       on_trial_listeners, on_caught, on_called, on_looked_up,
-                      on_track, blocked_may_wake, blocked_early_recorded},
+                      on_track, blocked_may_wake, blocked_early_recorded,
+                      &service->core.timing.trial},
                   local, local_ctx) != 0) {
         free(service);
         return ERR_NOMEM;
@@ -231,6 +233,7 @@ void service_free(struct service *service)
     attempt_close(s);
     request_close(s);
     slowlog_trim(s, 0);
+    timing_close(s);
     assert(s->requests.n == 0);
     features_close(s);
     core_close(s);
@@ -240,6 +243,7 @@ void service_free(struct service *service)
 void service_attach(struct service *service, struct replica *r)
 {
     core_attach(&service->core, r);
+    timing_attach(&service->core);
     if (!replica_is_loading(r)) { /* else in on_snapshot_installed */
         upgrade_reached(&service->core,
                         level_get(machine_store(service->core.machine)));
@@ -285,6 +289,7 @@ static void on_applying(void *ctx, const struct proposal *p)
         if (s->clients->tracking.n_clients > 0) {
             tracking_applying(s, p);
         }
+        timing_applying(s, p);
     }
 }
 
@@ -294,6 +299,7 @@ static void on_applied(void *ctx, uint64_t index, uint64_t term,
     struct core *s = ctx;
     bool changes_users = p != NULL && proposal_changes_users(p);
     if (s->replica != NULL && !s->stopping) {
+        timing_applied(s, p);
         if (p != NULL && p->kind == PROPOSAL_LEVEL) {
             upgrade_reached(s, p->level);
             p = NULL; /* it has no client */

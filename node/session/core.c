@@ -19,6 +19,12 @@ void core_configure(struct core *s, const struct service_options *o)
                                         s->options.writes.request_bytes_max);
 }
 
+static uint64_t no_time(void *ctx)
+{
+    (void)ctx;
+    return 0;
+}
+
 int core_init(struct core *s, const struct node_io *io,
               const struct leader_events *events, service_local_cb local,
               void *local_ctx)
@@ -32,6 +38,9 @@ int core_init(struct core *s, const struct node_io *io,
         return ERR_NOMEM;
     }
     s->io = *io;
+    if (io->fine_us == NULL) {
+        s->io.fine_us = io->now_us != NULL ? io->now_us : no_time;
+    }
     s->local = local;
     s->local_ctx = local_ctx;
     s->retry_ms = UINT64_MAX;

@@ -18,6 +18,7 @@
 #include "node/session/scan_work.h"
 #include "node/session/session.h"
 #include "node/session/slowlog.h"
+#include "node/session/timing.h"
 #include "node/session/stats.h"
 #include "node/session/timeout.h"
 #include "node/session/upgrade.h"
@@ -114,6 +115,7 @@ struct core {
     struct wake_rounds wakes; /* waits for the pops of woken clients */
     struct operation_list operations;
     struct slowlog slowlog;
+    struct timing timing;
     struct timeout timeout;
     struct upgrade upgrade;
 
@@ -163,6 +165,12 @@ void core_set_stopping(struct core *s);
 static inline uint64_t core_now_ms(const struct core *s)
 {
     return s->io.now_ms(s->io.ctx);
+}
+
+/* See node_io.fine_us. */
+static inline uint64_t core_fine_us(const struct core *s)
+{
+    return s->io.fine_us(s->io.ctx);
 }
 
 /* Unlike core_now_ms, this counts the pauses of this process. Use it for the
@@ -280,7 +288,7 @@ uint64_t core_count_command(struct core *s);
  * core_count_call when it has run. */
 void core_defer_call(struct core *s, const struct command *command);
 void core_count_call(struct core *s, const struct command *command);
-/* Record the time of a call from request to reply. */
+/* Record the time for which a call has executed. */
 void core_time_call(struct core *s, const struct command *command, uint64_t us);
 
 static inline struct service_calls *core_calls(struct core *s,

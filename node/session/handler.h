@@ -68,6 +68,8 @@ struct handler {
     /* Called when the write's reply is in r->reply, just before r is freed.
      * Must not add another write. */
     void (*answered)(struct request *r);
+    /* The client for which the node has issued such a write, or NULL. */
+    const struct session *(*client)(const struct request *r);
 
     /* Called when the reply has been appended to the session's output at offset
      * `from`, before it is converted to RESP3. */

@@ -14,6 +14,7 @@ struct long_read {
     struct core *core;
     struct command_env env;
     bool is_plain; /* a single command, not a transaction */
+    uint64_t us;   /* for which that command has executed */
     struct transaction transaction;
     struct buffer watches, commands, reply;
     struct bytes argv[];
@@ -63,11 +64,13 @@ static void run(void *ctx)
     const struct command *c;
     uint32_t argc;
 
+    laps_start(l->env.laps);
     if (!l->is_plain) {
         transaction_run(&l->transaction, &l->env, l->argv, &l->reply);
     } else if (command_decode(&r, &c, &argc) == 0 &&
                command_decode_args(&r, c, argc, l->argv)) {
         command_run(c, &l->env, argc, l->argv, &l->reply);
+        l->us = laps_take_us(l->env.laps);
     } else {
         resp_error(&l->reply, "ERR cannot repeat the read");
     }
@@ -88,6 +91,11 @@ static void done(void *ctx, int error)
     if (r != NULL && l->env.due) {
         request_await_newer_clock(r);
     } else if (r != NULL) {
+        if (l->is_plain) {
+            request_ran(r, l->us);
+        } else {
+            timing_record_reads(r, &l->transaction, l->argv);
+        }
         buffer_move(&r->reply, &l->reply);
         request_done(r);
     }
@@ -115,6 +123,7 @@ bool long_read_begin(struct request *r, const struct command_env *env,
     l->env = (struct command_env){.store = env->store,
                                   .version = env->version,
                                   .limits = env->limits,
+                                  .laps = &r->core->timing.read,
                                   .db = r->db,
                                   .now_ms = env->now_ms,
                                   .leader_ms = env->leader_ms,

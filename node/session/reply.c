@@ -79,6 +79,17 @@ bool session_run_command(struct core *s, const struct command *command,
     return !env.due;
 }
 
+bool session_run_read(struct request *r, uint32_t argc,
+                      const struct bytes *argv, uint64_t clock_ms)
+{
+    struct core *s = r->core;
+    uint64_t from_us = core_fine_us(s);
+    bool is_valid = session_run_command(s, r->command, argc, argv, r->db,
+                                        clock_ms, r->resp3, &r->reply);
+    request_ran(r, number_excess(core_fine_us(s), from_us));
+    return is_valid;
+}
+
 void session_run_local(const struct request *r, struct buffer *reply)
 {
     struct core *s = r->core;
@@ -113,12 +124,14 @@ static bool run_read(struct session *session, struct request *r)
     struct core *s = session->core;
     size_t from = buffer_size(&session->output);
     struct command_env env;
+    uint64_t from_us;
     bool is_long;
     if (r->turn.has_waited && reply_turn_delays_read(r)) {
         return false;
     }
     make_env(s, true, r->db, r->clock_ms, &env);
     env.resp3 = r->resp3;
+    from_us = core_fine_us(s);
     if (r->handler == NULL) {
         if (!r->prefetched) {
             request_prefetch(r, env.store);
@@ -130,6 +143,7 @@ static bool run_read(struct session *session, struct request *r)
     }
     count_env(s, &env);
     if (!is_long && !env.due) {
+        request_ran(r, number_excess(core_fine_us(s), from_us));
         return keep_reply(r, from);
     }
     buffer_truncate(&session->output, from);

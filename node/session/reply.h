@@ -12,6 +12,10 @@
 bool session_run_command(struct core *s, const struct command *command,
                          uint32_t argc, const struct bytes *argv, unsigned db,
                          uint64_t clock_ms, bool resp3, struct buffer *reply);
+/* The same for the command of r, with these arguments and into r->reply. The
+ * time counts as that of r. */
+bool session_run_read(struct request *r, uint32_t argc,
+                      const struct bytes *argv, uint64_t clock_ms);
 /* Charge the budget of this loop iteration for the arguments and the reply of
  * r. The command counts only its own work on the store. */
 void session_count_work(const struct request *r, size_t reply_bytes);

@@ -19,7 +19,6 @@
 #include "node/command/user.h"
 #include "node/resp/resp.h"
 #include "node/session/core.h"
-#include "util/block.h"
 #include "util/memory.h"
 
 /* The states that may follow each state. */
@@ -317,7 +316,6 @@ void request_free(struct request *r)
     assert(r->session == NULL);
     s->stats.pending_bytes -= r->bytes;
     s->requests.n--;
-    assert(r->payload == NULL);
     if (r->ctx != NULL) {
         r->handler->release(r);
     }
@@ -410,10 +408,6 @@ static void request_end(struct request *r)
         session->requests.progress_ms = core_now_ms(r->core);
     }
     reply_turn_end(r);
-    if (r->payload != NULL) {
-        block_unref(r->payload);
-        r->payload = NULL;
-    }
     if (r->core->requests.running == r) {
         r->core->requests.running = NULL;
     }
@@ -432,24 +426,23 @@ void request_cancel(struct request *r)
 
 void request_took(const struct request *r, uint64_t us)
 {
-    if (r->handler == NULL || !r->handler->has_parts) {
-        core_time_call(r->core, r->command, us);
-    }
+    core_time_call(r->core, r->command, us);
     if (us >= r->core->options.slowlog_us) {
-        slowlog_add(r, us);
+        slowlog_add(r->core, r->command, r->argc, r->argv, us,
+                    slowlog_client_of(r->session));
     }
 }
 
 static void count_time(const struct request *r)
 {
     struct core *s = r->core;
-    if (r->started_us != 0 && r->kind != REQUEST_LATER) {
-        uint64_t us = s->io.now_us(s->io.ctx) - r->started_us;
-        if (r->handler == NULL || !r->handler->has_parts) {
-            histogram_record(
-                r->kind == REQUEST_WRITE ? &s->write_us : &s->read_us, us);
-        }
-        request_took(r, us);
+    if (r->started_us != 0 && r->kind != REQUEST_LATER &&
+        (r->handler == NULL || !r->handler->has_parts)) {
+        histogram_record(r->kind == REQUEST_WRITE ? &s->write_us : &s->read_us,
+                         number_excess(core_fine_us(s), r->started_us));
+    }
+    if (r->has_run && !r->is_recorded) {
+        request_took(r, r->run_us);
     }
 }
 

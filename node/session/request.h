@@ -91,7 +91,9 @@ struct request {
     /* Answer this write only when this node has applied its entry, even if the
      * leader's result arrives earlier. */
     bool awaits_apply;
-    bool has_popped; /* its script or EXEC has popped (holder.h) */
+    bool has_popped;  /* its script or EXEC has popped (holder.h) */
+    bool has_run;     /* as a read on this node */
+    bool is_recorded; /* its commands are timed already (timing.h) */
     enum request_kind kind;
     enum request_state state;
     struct core *core;
@@ -131,10 +133,7 @@ struct request {
     /* An EXEC without a read barrier: no watched key has changed through this
      * log index, and the leader must check the later entries. Otherwise 0. */
     uint64_t watch_index;
-    /* The encoded write, kept for SLOWLOG from when it leaves the ring until
-     * request_end; else NULL. */
-    void *payload;
-    uint32_t payload_size;
+    uint64_t run_us; /* with has_run: the time for which it has executed */
     /* This request's part of stats.pending_bytes, the memory of all waiting
      * requests. */
     uint64_t bytes;
@@ -347,13 +346,17 @@ static inline void request_set_write_id(struct request *r, uint64_t id)
     r->write_id = id;
 }
 
-/* Store the encoded write in r. Takes ownership of one reference to
- * `payload`. */
-static inline void request_keep_payload(struct request *r, void *payload,
-                                        uint32_t size)
+/* Add to the time for which a read has executed. It is recorded at the reply.
+ */
+static inline void request_ran(struct request *r, uint64_t us)
 {
-    r->payload = payload;
-    r->payload_size = size;
+    r->has_run = true;
+    r->run_us += us;
+}
+
+static inline void request_set_recorded(struct request *r)
+{
+    r->is_recorded = true;
 }
 
 /* size: at most REQUEST_SHORT_BYTES. */
@@ -370,7 +373,7 @@ void request_set_wrote(struct session *session);
 
 /* ---- the end ---- */
 
-/* Count the duration of r for its command, and for SLOWLOG. */
+/* Record that r has executed here for `us`; see timing.h. */
 void request_took(const struct request *r, uint64_t us);
 /* Set r, which has its reply, to REQUEST_DONE, and record its latency. */
 void request_answered(struct request *r);

@@ -5,7 +5,6 @@
 #include <assert.h>
 
 #include "node/session/core.h"
-#include "util/block.h"
 
 static void orphan_free(struct request *r)
 {
@@ -132,8 +131,6 @@ void request_repeat(struct request *r, bool is_current)
 {
     assert(r->kind == REQUEST_LATER && r->state == REQUEST_WRITING);
     reply_turn_end(r);
-    block_unref(r->payload);
-    r->payload = NULL;
     r->watch_index = 0;
     if (is_current) {
         request_skip_barrier(r);

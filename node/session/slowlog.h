@@ -1,4 +1,4 @@
-/* SLOWLOG: the last slow requests of this node.
+/* SLOWLOG: the last slow commands of the clients of this node.
  *
  * Thread: the loop. */
 #ifndef NODE_SESSION_SLOWLOG_H
@@ -7,24 +7,25 @@
 #include "node/session/options.h"
 #include "node/session/request.h"
 
-struct proposal;
-
 /* Holds the n entries with ids below next_id, encoded as SLOWLOG GET returns
  * them. */
 struct slowlog {
     struct buffer entries[SERVICE_SLOWLOG_MAX];
     uint64_t next_id, n;
-    /* A burst is a group of slow requests that end in the same millisecond and
-     * took about the same time. These are its time, the duration of its first
-     * request, and its number of requests. */
-    uint64_t burst_ms, burst_us, n_burst;
 };
 
-/* Record a request that took at least options.slowlog_us. */
-void slowlog_add(const struct request *r, uint64_t us);
-/* Record a script that another node forwarded and that ran on this leader for
- * `us` microseconds, if that is at least options.slowlog_us. p is borrowed. */
-void slowlog_add_script(struct core *s, const struct proposal *p, uint64_t us);
+struct slowlog_client {
+    const char *address; /* "": unknown */
+    struct bytes name;
+};
+
+/* The result borrows from session, which may be NULL. */
+struct slowlog_client slowlog_client_of(const struct session *session);
+/* Record a command that has executed for at least options.slowlog_us. Without
+ * arguments, only its name is shown. All pointers are borrowed. */
+void slowlog_add(struct core *s, const struct command *c, uint32_t argc,
+                 const struct bytes *argv, uint64_t us,
+                 struct slowlog_client client);
 /* Keep only the newest n entries. */
 void slowlog_trim(struct core *s, uint64_t n);
 /* Execute a SLOWLOG command whose arguments have been checked. */

@@ -12,7 +12,7 @@
 
 struct service_calls {
     uint64_t n;
-    uint64_t us; /* total time from request to reply; immediate replies add 0 */
+    uint64_t us; /* total time of execution; replies on arrival add 0 */
     /* Refused on arrival, for wrong syntax or missing rights; not counted in
      * n. */
     uint64_t n_rejected;
@@ -56,7 +56,7 @@ struct service_stats {
     uint64_t n_returned;
     uint64_t n_unreturned; /* pops whose elements may be lost */
     uint64_t n_stale;      /* reads answered without the leader */
-    uint64_t n_slow;       /* requests that took at least slowlog_us */
+    uint64_t n_slow;       /* commands that ran for at least slowlog_us */
     uint64_t n_moved;      /* answered -MOVED */
     uint64_t pending_bytes;
     /* The memory of all commands queued in MULTI, watched keys and

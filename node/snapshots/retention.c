@@ -184,7 +184,8 @@ static uint64_t recent_entries(const struct snapshots *s, uint64_t index)
 static uint64_t add_requested(const struct snapshots *s, uint64_t index,
                               uint64_t keep)
 {
-    keep = add_readers(s, index, number_max(keep, recent_entries(s, index)));
+    keep = number_max(keep, recent_entries(s, index));
+    keep = add_readers(s, index, keep);
     return limit_bytes(s, index, keep, s->options->log_retention_bytes);
 }
 

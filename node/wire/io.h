@@ -70,6 +70,9 @@ struct node_io {
     /* Like now_us, but five times cheaper; it lags by up to a tick of the
      * kernel. Compare it only with itself. NULL: now_us. */
     uint64_t (*coarse_us)(void *ctx);
+    /* Like now_us, but cheaper, and it may step back a little
+     * (node/net/fine_clock.h). Only for statistics. NULL: now_us. */
+    uint64_t (*fine_us)(void *ctx);
     /* Like now_us, but it also counts pauses, and while the machine is
      * suspended. Compare it only with itself. NULL: now_us. */
     uint64_t (*boot_us)(void *ctx);

@@ -190,7 +190,7 @@ class Batches(Case):
         self.assertEqual(self.gateway.metric('batches_total'), 1)
         self.assertEqual([e[3] for e in self.node.call('SLOWLOG', 'GET', 5)][::-1], commands)
         info = self.node.call('INFO', 'everything')
-        for line in (r'cmdstat_incr:calls=2,usec=[1-9].*failed_calls=1\b', r'total_writes:4\b',
+        for line in (r'cmdstat_incr:calls=2,usec=\d+,.*failed_calls=1\b', r'total_writes:4\b',
                      r'total_reads:1\b', r'errorstat_ERR:count=1\b'):
             self.assertRegex(info, line)
         self.assertNotIn('cmdstat_exec', info)

@@ -89,12 +89,6 @@ class WholeCluster(unittest.TestCase):
         self.followers[1].call('CLIENT', 'UNPAUSE')
         self.assertEqual(writer.receive(), 'OK')
 
-    def test_slowlog_of_the_leader_names_a_forwarded_script(self):
-        self.leader.call('CONFIG', 'SET', 'slowlog-log-slower-than', 0)
-        self.followers[0].call('EVAL', 'return 7', 0)
-        self.assertIn([['EVAL', 'return 7', '0'], f'node:{self.followers[0].number}'],
-                      [entry[3:5] for entry in self.leader.call('SLOWLOG', 'GET', -1)])
-
 
 class MovedGateway(unittest.TestCase):
     def test_frozen_node_does_not_double_the_subscribers_that_have_left_it(self):

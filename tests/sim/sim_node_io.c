@@ -83,6 +83,15 @@ static uint64_t io_cpu_us(void *ctx)
 }
 
 /* With snapshot_work_us, applying seems slow: 1 ms for each reading. */
+/* Statistics read it so often that a reading must take no time. */
+static uint64_t io_fine_us(void *ctx)
+{
+    struct sim_node *n = ctx;
+
+    return n->monotonic_base * 1000 + local_us(n, n->sim->clock.now_us) +
+           n->n_clock_reads - sim_node_skipped_ms(n) * 1000;
+}
+
 static uint64_t io_coarse_us(void *ctx)
 {
     struct sim_node *n = ctx;
@@ -289,6 +298,7 @@ void sim_node_make_io(struct sim_node *n, struct node_io *io)
         .event = io_event,
         .event_level_max = n->sim->options.trace ? EVENT_DEBUG : EVENT_INFO,
         .now_us = io_now_us,
+        .fine_us = io_fine_us,
         .coarse_us = io_coarse_us,
         .boot_us = io_boot_us,
         .paused_ms = io_paused_ms,

@@ -97,8 +97,7 @@ static void read_at_once(struct blocked *b)
     struct request *r = b->request;
     struct command_env env = blocked_env_for(r->core, r->db);
 
-    if (!session_run_command(r->core, r->command, r->argc, r->argv, r->db,
-                             r->clock_ms, r->resp3, &r->reply)) {
+    if (!session_run_read(r, r->argc, r->argv, r->clock_ms)) {
         buffer_clear(&r->reply);
         request_await_newer_clock(r);
         return;

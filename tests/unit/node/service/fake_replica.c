@@ -529,6 +529,7 @@ void fake_apply(struct replica *r, const struct replica_events *events,
         events->applying(events->ctx, &p);
     }
     env.events = events->listeners(events->ctx);
+    env.laps = r->machine->laps;
     proposal_run(&p, &env, &reply);
     r->machine->entry.env.n_work = env.n_work;
     events->applied(events->ctx, ++r->index, term, &p, &reply);
