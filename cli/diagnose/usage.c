@@ -146,6 +146,7 @@ static void choose_node(struct transfer *t)
  * USAGE and PTTL for each key of the present page. */
 struct turn {
     const redisReply *keys; /* NULL: none */
+    bool asks_ttl;          /* else there is no PTTL */
     struct buffer requests;
     redisReply **replies;
     size_t n_requests, n_replies;
@@ -176,9 +177,11 @@ static void write_requests(struct turn *turn, struct scan *scan)
 
         buffer_append(b, memory, sizeof(memory) - 1);
         resp_bulk(b, key->str, key->len);
-        buffer_append(b, ttl, sizeof(ttl) - 1);
-        resp_bulk(b, key->str, key->len);
-        turn->n_requests += 2;
+        if (turn->asks_ttl) {
+            buffer_append(b, ttl, sizeof(ttl) - 1);
+            resp_bulk(b, key->str, key->len);
+        }
+        turn->n_requests += turn->asks_ttl ? 2 : 1;
     }
 }
 
@@ -253,13 +256,17 @@ static void run_turn(struct transfer *t, struct turn *turn)
 }
 
 /* A key that has been deleted since SCAN is left out. */
-static void count_page(struct usage *u, const redisReply *keys,
+static void count_page(struct usage *u, const struct turn *turn,
                        redisReply *const *facts)
 {
+    static const redisReply never = {.type = REDIS_REPLY_INTEGER,
+                                     .integer = -1};
+    const redisReply *keys = turn->keys;
     struct transfer *t = &u->transfer;
 
     for (size_t i = 0; t->code == EXIT_CODE_OK && i < keys->elements; i++) {
-        const redisReply *memory = facts[2 * i], *ttl = facts[2 * i + 1];
+        const redisReply *memory = *facts++;
+        const redisReply *ttl = turn->asks_ttl ? *facts++ : &never;
         bool has_memory = memory->type == REDIS_REPLY_INTEGER;
 
         if (memory->type == REDIS_REPLY_NIL) {
@@ -276,18 +283,35 @@ static void count_page(struct usage *u, const redisReply *keys,
     }
 }
 
+/* False if INFO shows that no key of the database expires. */
+static bool may_expire(struct transfer *t, unsigned db)
+{
+    char name[TEXT_NUMBER_MAX], line[INFO_TEXT_MAX] = "";
+    redisReply *reply = t->client.conn.lacks_info
+                            ? NULL
+                            : call(t, "INFO", bytes_of("keyspace"));
+
+    snprintf(name, sizeof(name), "db%u", db);
+    if (reply != NULL && reply->str != NULL) {
+        info_text(reply->str, name, line, sizeof(line));
+    }
+    freeReplyObject(reply);
+    return strstr(line, ",expires=0,") == NULL;
+}
+
 static void read_db(struct usage *u, const struct option_list *patterns)
 {
     struct transfer *t = &u->transfer;
     redisReply *page = NULL; /* owns `keys` */
     const redisReply *keys = NULL;
+    bool asks_ttl = may_expire(t, u->db);
     struct scan scan;
 
     scan_init(&scan, patterns);
     scan.count = PAGE_KEYS;
     scan.is_ordered = true;
     while (t->code == EXIT_CODE_OK && (!scan.done || keys != NULL)) {
-        struct turn turn = {.keys = keys};
+        struct turn turn = {.keys = keys, .asks_ttl = asks_ttl};
         bool scans = !scan.done;
 
         write_requests(&turn, &scan);
@@ -298,7 +322,7 @@ static void read_db(struct usage *u, const struct option_list *patterns)
             run_turn(t, &turn);
         }
         if (t->code == EXIT_CODE_OK && keys != NULL) {
-            count_page(u, keys, turn.replies + scans);
+            count_page(u, &turn, turn.replies + scans);
         }
         freeReplyObject(page);
         keys = page = NULL;

@@ -159,7 +159,8 @@ class Diagnose(unittest.TestCase):
 
         def load():
             pipeline(reader, [['GET', 'hot:read']] * 60 + [['GET', ODD]] * 5)
-            pipeline(writer, [['EVAL', 'redis.call("INCR", KEYS[1])', 1, 'hot:count', SECRET]] * 30)
+            for _ in range(30):  # in a pipeline, the leader might have to run a script again
+                writer.call('EVAL', 'redis.call("INCR", KEYS[1])', 1, 'hot:count', SECRET)
             pipeline(writer, [['SET', 'big:value', SECRET * 10000]] * 2)
         found = self.watch(load)
         self.assertNotIn(SECRET, json.dumps(found))
