@@ -1,9 +1,8 @@
-/* What the verbs usage and top share: groups of keys, names in listings, and
- * the advice on rights. */
+/* What the verbs usage and top share: groups of keys, and the advice on
+ * rights. */
 #ifndef CLI_DIAGNOSE_REPORT_H
 #define CLI_DIAGNOSE_REPORT_H
 
-#include "cli/output/listing.h"
 #include "cli/verb/verb.h"
 #include "util/byte.h"
 
@@ -16,10 +15,6 @@ static inline struct bytes report_prefix(const struct invocation *in)
 /* The group of a key: its bytes through the first colon after the prefix, or
  * all of them if there is no such colon. */
 struct bytes report_group(struct bytes key, size_t prefix_size);
-
-/* Add a value of any bytes to a listing. A table shows at most `width` of them.
- */
-void report_name(struct listing *l, struct bytes name, size_t width);
 
 /* If the error is a missing right, print how to grant these rules of ACL. */
 void report_rights(const struct err_info *error, const char *rules);

@@ -9,6 +9,7 @@
 #include "cli/diagnose/report.h"
 #include "cli/diagnose/sampler.h"
 #include "cli/output/clock.h"
+#include "cli/output/listing.h"
 #include "cli/output/text.h"
 
 #define RIGHTS "'%R~*' +monitor '+slowlog|get' '+client|list' +info"
@@ -97,11 +98,11 @@ static void print_table(struct top *t, enum traffic_table table)
     for (size_t i = 0; i < tally->n_rows && i < t->n_rows; i++) {
         const struct tally_row *row = tally->rows[i];
 
-        report_name(&l, tally_name(row), KEY_WIDTH);
+        listing_bytes(&l, tally_name(row), KEY_WIDTH);
         if (has_keys) {
             listing_number(&l, row->db);
         } else if (table == TRAFFIC_CLIENTS) {
-            report_name(&l, client_name(t, tally_name(row)), CLIENT_WIDTH);
+            listing_bytes(&l, client_name(t, tally_name(row)), CLIENT_WIDTH);
         }
         for (size_t j = 0; j < TALLY_SUMS; j++) {
             listing_real(&l, per_s(t, row->sums[j]));
@@ -168,8 +169,8 @@ static void list_command(struct listing *l, const redisReply *args)
     if (l->json) {
         json_close(l->writer, ']');
     } else {
-        report_name(l, keys.n > 0 ? buffer_bytes(&text) : bytes_of("-"),
-                    SLOW_WIDTH);
+        listing_bytes(l, keys.n > 0 ? buffer_bytes(&text) : bytes_of("-"),
+                      SLOW_WIDTH);
     }
     buffer_close(&text);
 }

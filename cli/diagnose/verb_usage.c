@@ -4,6 +4,7 @@
 #include "cli/backup/utc.h"
 #include "cli/diagnose/report.h"
 #include "cli/diagnose/usage.h"
+#include "cli/output/listing.h"
 #include "cli/output/text.h"
 #include "node/store/source.h"
 
@@ -100,7 +101,7 @@ static void print_groups(const struct usage *u, struct json_writer *w,
     for (; n < u->groups.n_rows && u->groups.rows[n]->sums[0] >= small; n++) {
         const struct tally_row *row = u->groups.rows[n];
 
-        report_name(&l, tally_name(row), GROUP_WIDTH);
+        listing_bytes(&l, tally_name(row), GROUP_WIDTH);
         listing_number(&l, row->db);
         list_sums(&l, u, row->sums);
         for (size_t i = 0; i < TALLY_SUMS; i++) {
@@ -133,7 +134,7 @@ static void print_keys(const struct usage *u, const struct description *facts,
     for (size_t i = 0; i < u->keys.n_rows; i++) {
         const struct tally_row *row = u->keys.rows[i];
 
-        report_name(&l, tally_name(row), KEY_WIDTH);
+        listing_bytes(&l, tally_name(row), KEY_WIDTH);
         listing_number(&l, row->db);
         listing_text(&l, facts[i].type);
         listing_number(&l, facts[i].length);

@@ -10,15 +10,32 @@
 #include "cli/output/text.h"
 #include "util/array.h"
 
-static void add_cell(struct listing *l, const char *text)
+/* Columns on the screen: one for each code point. */
+static size_t text_width(const char *text)
 {
-    char *cell = text_escape(text, strlen(text));
+    size_t width = 0;
+    for (; *text != '\0'; text++) {
+        width += ((unsigned char)*text & 0xc0) != 0x80;
+    }
+    return width;
+}
+
+/* Returns the cell, which the listing owns. */
+static char *add_escaped(struct listing *l, struct bytes value)
+{
+    char *cell = text_escape(value.data, value.size);
     if (cell == NULL || array_reserve(&l->cells, &l->n_cells_max,
                                       l->n_cells + 1, sizeof(*l->cells)) != 0) {
         fputs("concordctl: out of memory\n", stderr);
         abort();
     }
     l->cells[l->n_cells++] = cell;
+    return cell;
+}
+
+static void add_cell(struct listing *l, const char *text)
+{
+    (void)add_escaped(l, bytes_of(text));
 }
 
 void listing_open(struct listing *l, struct json_writer *writer,
@@ -64,6 +81,42 @@ void listing_text(struct listing *l, const char *text)
         json_text(l->writer, column->name, text);
     } else if (column->header != NULL) {
         add_cell(l, text);
+    }
+    end_value(l);
+}
+
+/* Omit the middle, since keys of one group differ at their ends. No escape or
+ * code point is split. */
+static void shorten(char *cell, size_t width)
+{
+    enum { DOTS = 3 };
+    size_t all = text_width(cell), used = 0;
+    char *dots = cell, *at = cell;
+    assert(width >= DOTS);
+    if (all <= width) {
+        return;
+    }
+    size_t tail = (width - DOTS) / 3, head = width - DOTS - tail;
+    while (all - used > tail) {
+        size_t escape = *at != '\\' ? 0 : at[1] == 'x' ? 4 : 2;
+        used += escape > 0 ? escape : 1;
+        at += escape > 0 ? escape : 1;
+        while (((unsigned char)*at & 0xc0) == 0x80) {
+            at++;
+        }
+        dots = used <= head ? at : dots;
+    }
+    memset(dots, '.', DOTS);
+    memmove(dots + DOTS, at, strlen(at) + 1);
+}
+
+void listing_bytes(struct listing *l, struct bytes value, size_t width)
+{
+    const struct column *column = take_column(l);
+    if (l->json) {
+        json_bytes(l->writer, column->name, value.data, value.size);
+    } else if (column->header != NULL) {
+        shorten(add_escaped(l, value), width);
     }
     end_value(l);
 }
@@ -135,16 +188,6 @@ void listing_none(struct listing *l)
         add_cell(l, "-");
     }
     end_value(l);
-}
-
-/* Columns on the screen: one for each code point. */
-static size_t text_width(const char *text)
-{
-    size_t width = 0;
-    for (; *text != '\0'; text++) {
-        width += ((unsigned char)*text & 0xc0) != 0x80;
-    }
-    return width;
 }
 
 /* How many columns fit into the width if gap spaces separate them. */

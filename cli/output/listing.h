@@ -12,6 +12,7 @@
 #define CLI_OUTPUT_LISTING_H
 
 #include "cli/output/json_write.h"
+#include "util/byte.h"
 
 enum column_unit {
     COLUMN_TEXT,
@@ -44,6 +45,9 @@ struct listing {
 void listing_open(struct listing *l, struct json_writer *writer,
                   const char *name, bool json, const struct column *columns);
 void listing_text(struct listing *l, const char *text);
+/* Any bytes. In the table, dots replace the middle of a text that is wider than
+ * `width`, which is at least 3. */
+void listing_bytes(struct listing *l, struct bytes value, size_t width);
 void listing_number(struct listing *l, uint64_t v);
 /* One decimal in the table. */
 void listing_real(struct listing *l, double v);

@@ -86,6 +86,31 @@ static void test_listing_of_many_rows_is_complete(void **state)
     printed_free(&p);
 }
 
+static void check_bytes(const char *data, size_t size, const char *wanted)
+{
+    static const struct column one[] = {{"key", "", COLUMN_TEXT}, {0}};
+    struct printed p;
+    struct listing l;
+    printed_open(&p);
+    struct json_writer w = json_writer(p.out);
+    listing_open(&l, &w, NULL, false, one);
+    listing_bytes(&l, (struct bytes){(const uint8_t *)data, size}, 15);
+    listing_close_width(&l, 0);
+    printed_expect(&p, wanted);
+}
+
+static void test_listing_wide_bytes_are_shortened(void **state)
+{
+    (void)state;
+    check_bytes("", 0, "\n\n");
+    check_bytes("0123456789abcde", 15, "\n0123456789abcde\n");
+    check_bytes("0123456789abcdef", 16, "\n01234567...cdef\n");
+    check_bytes("a\0\1\2\xff", 5, "\na\\x00...\\xff\n");
+    check_bytes("\\x\\x\\x\\x\\x\n", 11, "\n\\\\x\\\\x\\\\...x\\n\n");
+    check_bytes("0123456\xc3\xbc-----\xc3\xbcxyz", 19,
+                "\n0123456\xc3\xbc...\xc3\xbcxyz\n");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -93,6 +118,7 @@ int main(void)
         cmocka_unit_test(test_listing_json_has_all_columns),
         cmocka_unit_test(test_listing_narrow_terminal_omits_last_columns),
         cmocka_unit_test(test_listing_of_many_rows_is_complete),
+        cmocka_unit_test(test_listing_wide_bytes_are_shortened),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
