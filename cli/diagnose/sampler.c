@@ -10,6 +10,7 @@
 enum {
     TIME_SHARE = 20,
     CREDIT_MAX_US = 25000,
+    UNPAID_MAX_US = 25000,
     /* The price of a line is well above the time to write it, because MONITOR
      * also makes a node use smaller batches. */
     LINE_US = 25,
@@ -88,6 +89,16 @@ static int reconnect(struct sampler *s, bool has_gap)
     return rc;
 }
 
+void sampler_pay(struct sampler *s, int64_t price_us, int64_t passed_us)
+{
+    int64_t unpaid_us = s->unpaid_us + passed_us;
+    int64_t paid_us = price_us < unpaid_us ? price_us : unpaid_us;
+
+    s->credit_us += passed_us / TIME_SHARE - paid_us;
+    unpaid_us -= paid_us;
+    s->unpaid_us = unpaid_us < UNPAID_MAX_US ? unpaid_us : UNPAID_MAX_US;
+}
+
 /* Wait for a moment, hold the lines that have arrived, and pay for them.
  * Returns 1 after the reply to RESET, else 0. Errors: ERR_IO, ERR_PROTOCOL. */
 static int receive(struct sampler *s, int64_t *last_us, struct err_info *info)
@@ -114,11 +125,9 @@ static int receive(struct sampler *s, int64_t *last_us, struct err_info *info)
         }
         freeReplyObject(reply);
     }
-    /* A node cannot have lost more time than has passed. */
     int64_t passed_us = clock_now_us() - *last_us;
     *last_us += passed_us;
-    s->credit_us +=
-        passed_us / TIME_SHARE - (price_us < passed_us ? price_us : passed_us);
+    sampler_pay(s, price_us, passed_us);
     return rc;
 }
 
@@ -135,6 +144,7 @@ static bool watch_window(struct sampler *s, int64_t end_ms)
     size_t written = 0;
     int rc = 0;
 
+    s->unpaid_us = 0;
     while (rc == 0 && s->credit_us > 0 && !has_ended) {
         if (s->credit_us >= credit_max_us(s)) {
             s->credit_us = credit_max_us(s);

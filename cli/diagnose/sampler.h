@@ -26,6 +26,7 @@ struct sampler {
 
     struct conn conn;
     int64_t credit_us;
+    int64_t unpaid_us;  /* recent time of this window, for which no line paid */
     struct buffer held; /* lines whose weight is not known yet */
     uint64_t n_held;
     uint64_t n_expected; /* the node's count if nothing was missed; 0: none */
@@ -34,5 +35,11 @@ struct sampler {
 /* Watch for interval_ms or until Ctrl-C, also across a restart of the node. */
 void sampler_run(struct sampler *s);
 void sampler_close(struct sampler *s);
+
+/* Earn for the time that has passed, and pay for the lines that have arrived.
+ * They cost at most the unpaid time, since the node cannot have lost more. That
+ * includes earlier calls: a node writes many lines before it sends the first,
+ * and a long line arrives in pieces. */
+void sampler_pay(struct sampler *s, int64_t price_us, int64_t passed_us);
 
 #endif

@@ -22,18 +22,20 @@ static void put_quoted(struct buffer *line, struct bytes text)
     *at++ = '"';
     for (size_t i = 0; i < text.size; i++) {
         uint8_t c = text.data[i];
-        const char *found = memchr(special, c, sizeof special - 1);
+        const char *found;
 
+        if (c >= ' ' && c <= '~' && c != '\\' && c != '"') {
+            *at++ = c;
+            continue;
+        }
+        found = c <= '\\' ? memchr(special, c, sizeof special - 1) : NULL;
+        *at++ = '\\';
         if (found != NULL) {
-            *at++ = '\\';
             *at++ = (uint8_t)escapes[found - special];
-        } else if (c < ' ' || c > '~') {
-            *at++ = '\\';
+        } else {
             *at++ = 'x';
             *at++ = (uint8_t)digits[c >> 4];
             *at++ = (uint8_t)digits[c & 15];
-        } else {
-            *at++ = c;
         }
     }
     *at++ = '"';
