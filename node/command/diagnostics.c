@@ -5,6 +5,7 @@
 #include "node/command/elements.h"
 #include "node/command/score.h"
 #include "node/command/level.h"
+#include "node/command/stream.h"
 #include "node/resp/number.h"
 
 /* ---- FUNCTION ---- */
@@ -93,23 +94,33 @@ bool command_check_memory(uint32_t argc, const struct bytes *argv,
     return true;
 }
 
+/* A token of ONCE stores the reply. So in the log, the estimate follows the
+ * level of the store, and must not change otherwise. */
+static uint64_t elements_memory(struct command_env *env, struct bytes key,
+                                const struct store_item *item)
+{
+    struct stream s;
+
+    collection_open(&s.c, env->store, env->db, key, store_item_kind(item),
+                    item);
+    if (env->is_unlogged && s.c.type == STORE_STREAM) {
+        stream_load(&s);
+        return collection_stream_memory(&s.c, s.length);
+    }
+    return collection_memory(&s.c, env->is_unlogged ||
+                                       level_get(env->store) >= LEVEL_4);
+}
+
 static void reply_usage(struct command_env *env, struct bytes key,
                         struct buffer *reply)
 {
     const struct store_item *item = command_lookup(env, key);
-    struct collection c;
 
     if (item == NULL) {
         resp_null(reply);
     } else if (store_type_is_tree(store_item_type(item))) {
-        /* A token of ONCE stores the reply, so it follows the level of the
-         * store. */
-        bool with_runs = env->is_unlogged || level_get(env->store) >= LEVEL_4;
-
-        collection_open(&c, env->store, env->db, key, store_item_kind(item),
-                        item);
         resp_integer(reply, (int64_t)(store_item_bytes(item) +
-                                      collection_memory(&c, with_runs)));
+                                      elements_memory(env, key, item)));
     } else {
         resp_integer(reply, (int64_t)store_item_bytes(item));
     }

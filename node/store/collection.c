@@ -9,6 +9,7 @@
 #include "node/store/fields.h"
 #include "node/store/unpacked.h"
 #include "util/err.h"
+#include "util/number.h"
 
 static const struct bytes none = {NULL, 0};
 
@@ -132,17 +133,28 @@ uint64_t collection_element_max(const struct collection *c)
     return is_packed(c) ? c->packed.data.size : c->head.element_max;
 }
 
+enum {
+    /* Overhead of one item: its header, rounding, and its share of the tree. */
+    ITEM_BYTES = 44,
+    INDEX_BYTES = 18, /* the bytes of one member in the index by score */
+    TIMED_BYTES = 72, /* an expiry, and a short name in the index */
+    /* Bytes of each element's key that a run (run.h) does not store. */
+    RUN_SAVES = 10,
+    LAST_RUN_BYTES = 160, /* its header and its unused space */
+    OWNED_BYTES = 70,  /* the item of a pending entry in the index by owner */
+    PENDING_BYTES = 35 /* the usual key and value of a pending entry */
+};
+
+/* The memory of elements that are stored in runs if they are short. */
+static uint64_t run_memory(uint64_t count, uint64_t bytes)
+{
+    return bytes > count * RUN_SAVES && bytes <= count * RUN_VALUE_MAX
+               ? bytes - count * RUN_SAVES
+               : bytes + count * ITEM_BYTES;
+}
+
 uint64_t collection_memory(const struct collection *c, bool with_runs)
 {
-    enum {
-        /* Overhead of one item: its header, rounding, and its share of the
-         * tree. */
-        ITEM_BYTES = 44,
-        INDEX_BYTES = 18, /* the bytes of one member in the index by score */
-        TIMED_BYTES = 72, /* an expiry, and a short name in the index */
-        /* Bytes of each element's key that a run (run.h) does not store. */
-        RUN_SAVES = 10
-    };
     uint64_t count = c->head.count, bytes = c->head.bytes;
     uint64_t as_items = bytes + count * ITEM_BYTES;
 
@@ -152,10 +164,21 @@ uint64_t collection_memory(const struct collection *c, bool with_runs)
     if (c->type == STORE_ZSET) {
         return with_runs ? as_items + count * INDEX_BYTES : 2 * as_items;
     }
-    return with_runs && (c->type == STORE_LIST || c->type == STORE_STREAM) &&
-                   bytes > count * RUN_SAVES && bytes <= count * RUN_VALUE_MAX
-               ? bytes - count * RUN_SAVES
+    return with_runs && (c->type == STORE_LIST || c->type == STORE_STREAM)
+               ? run_memory(count, bytes)
                : as_items;
+}
+
+uint64_t collection_stream_memory(const struct collection *c,
+                                  uint64_t n_entries)
+{
+    uint64_t n_others = number_excess(c->head.count, n_entries);
+    uint64_t entry_bytes =
+        number_excess(c->head.bytes, n_others * PENDING_BYTES);
+
+    return run_memory(n_entries, entry_bytes) +
+           (n_entries > 0 ? LAST_RUN_BYTES : 0) + c->head.bytes - entry_bytes +
+           n_others * ITEM_BYTES + unpacked_count_ordered(c) * OWNED_BYTES;
 }
 
 const uint8_t *collection_state(const struct collection *c)

@@ -101,6 +101,10 @@ uint64_t collection_element_max(const struct collection *c);
  * estimate it as below feature level 4, with one item for each element. The
  * result is the same on every node. */
 uint64_t collection_memory(const struct collection *c, bool with_runs);
+/* A better estimate for a saved stream of n_entries. Its other elements, mostly
+ * pending entries, are not stored in runs. */
+uint64_t collection_stream_memory(const struct collection *c,
+                                  uint64_t n_entries);
 /* Copy all elements of `from`, and the state of a stream, to the empty
  * collection `to`. */
 void collection_copy(struct collection *to, const struct collection *from);

@@ -123,6 +123,17 @@ class Diagnose(unittest.TestCase):
         self.assertEqual(self.json('usage nothing')['total']['keys'], 0)
         self.assertIn('need --from-backup', self.ctl('usage --at 12:00', code=2))
 
+    def test_usage_counts_pending_entries(self):
+        with Cluster(CTL, PROGRAM, 1) as c, Connection(c.start().nodes[0].port) as client:
+            pipeline(client, [*[['XADD', 'jobs', '*', 'a', 'x' * 50]] * 3000,
+                              ['XGROUP', 'CREATE', 'jobs', 'g', 0]])
+            unread = client.call('MEMORY', 'USAGE', 'jobs')
+            pipeline(client, ['XREADGROUP GROUP g c COUNT 100 STREAMS jobs >'.split()] * 30)
+            self.assertGreater(client.call('MEMORY', 'USAGE', 'jobs'), 3 * unread)
+            found = json.loads(c.ctl('usage -o json'))
+            self.assertAlmostEqual(found['total']['memory_bytes'] / found['node_memory_bytes'],
+                                   1, delta=0.1)
+
     def test_usage_of_backup_equals_that_of_cluster(self):
         self.ctl('backup', self.cluster.dir / 'saved')
         saved = self.json('usage --from-backup', self.cluster.dir / 'saved', at=())
