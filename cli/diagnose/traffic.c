@@ -112,7 +112,9 @@ void traffic_count(struct traffic *t, char *line, size_t size, double weight)
     }
     bool is_cut = size > CUT_LINE_BYTES && argc > 2 &&
                   bytes_is(argv[argc - 1], "(truncated)");
-    argc -= is_cut ? 2 : 0; /* the mark, and the incomplete argument */
+    if (is_cut) { /* drop the mark, and an argument of which too much is cut */
+        argc -= argv[argc - 2].size < NAME_MAX_BYTES ? 2 : 1;
+    }
     struct command_keys keys = traffic_keys(c, argc, argv, is_cut);
     /* The commands of a script have lines of their own. */
     bool uses_data = (c->flags & (COMMAND_READ | COMMAND_WRITE)) != 0 &&

@@ -127,7 +127,8 @@ static void choose_node(struct transfer *t)
         const struct cluster_node *node = &view.nodes[i];
         struct conn conn = {0};
 
-        if (!node->reachable && !node->is_up) {
+        if (!node->reachable &&
+            (!node->is_up || cluster_node_is_silent(node))) {
             verb_fail(0, "warning: %s", node->error.message);
         } else if (node->reachable && !conn_is_open(&c->conn) &&
                    node->info.role == INFO_ROLE_FOLLOWER &&
