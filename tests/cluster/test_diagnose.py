@@ -229,6 +229,15 @@ class Diagnose(unittest.TestCase):
             self.ctl('wait-healthy')
             self.ctl(verb, **how)
 
+    def test_frozen_member_is_named_by_usage(self):
+        with Cluster(CTL, PROGRAM, 3) as c:
+            leader = c.start().leader()
+            frozen = next(node for node in c.nodes if node is not leader)
+            frozen.freeze()
+            # If the leader stalls too, one run does not learn the members.
+            self.assertTrue(any(frozen.address in c.ctl.run('usage', at=[leader]).stderr
+                                for _ in range(5)))
+
     def test_dead_node_is_named(self):
         whole = self.json('usage')
         self.follower.kill()
