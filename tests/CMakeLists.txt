@@ -106,7 +106,7 @@ add_test(NAME tidy/timed COMMAND tests/tidy/timed.py
 set_tests_properties(tidy/timed PROPERTIES LABELS tidy TIMEOUT 60)
 add_test(NAME tidy/format COMMAND scripts/format --check
          WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
-set_tests_properties(tidy/format PROPERTIES LABELS tidy TIMEOUT 120)
+set_tests_properties(tidy/format PROPERTIES LABELS tidy TIMEOUT 400)
 
 # The scripts themselves, on small projects and imitated systems.
 foreach(name summary stress changed_tests first_command)

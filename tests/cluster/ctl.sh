@@ -84,8 +84,11 @@ expect 5 "refused; see 'concordctl status'" get a --endpoints 127.0.0.1:1 \
     --timeout 300ms
 
 # ---- the cluster
+expect 0 '' status --endpoints "127.0.0.1:$port" --output json
+[ "$(grep -oE '"log_size_bytes":[0-9]{1,6}[,}]' "$dir/out" | wc -l)" = 3 ] ||
+    fail 'the size of the log includes unused space'
 expect 0 '' status --endpoints "127.0.0.1:$port"
-[ "$(grep -c ' KiB  *+0.0 s$' "$dir/out")" = 3 ] || fail 'LOG includes unused space'
+[ "$(grep -c ' MiB  *+0.0 s  ' "$dir/out")" = 3 ] || fail 'DISK omits unused space'
 [ "$(grep -c " 127.0.0.1:" "$dir/out")" = 3 ] ||
     fail 'one endpoint does not show all nodes'
 export XDG_STATE_HOME="$dir/state"

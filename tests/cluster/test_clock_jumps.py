@@ -9,6 +9,8 @@ from wrong_clock import ClockNode
 CTL, PROGRAM = take_programs()
 LEASE_MS, ABANDONED_MS = 4000, 50
 TOLERANCE_S = 0.5  # of docs/GUARANTEES.md
+# A corrected clock counts as wrong for 1 s and the election timeout (docs/reference/CLOCKS.md).
+CORRECTION_S = 3.1
 JUMPS_S = 5, -8 * 3600, 365 * 86400  # the first is just longer than a lease
 
 
@@ -36,6 +38,7 @@ class ClockJumps(unittest.TestCase):
         with Cluster(CTL, PROGRAM, n_nodes, kind=ClockNode) as c:
             client = c.enter_context(Connection(Gateway(c.start()).port))
             for node in c.nodes:
+                time.sleep(0 if node is c.nodes[0] else CORRECTION_S)
                 for jump_s in JUMPS_S:
                     until(lambda: all([survives_jump(client, node, s) for s in (jump_s, 0)]),
                           'a jump and its correction fit into a lease')

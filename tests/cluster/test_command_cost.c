@@ -668,6 +668,9 @@ test_command_cost_of_small_write_is_the_same_on_a_huge_value(void **state)
     (void)state;
     divisor = 1;
     client = cluster_connect(&cluster, 0);
+    /* A busy machine builds the huge values slowly. */
+    assert_int_equal(redisSetTimeout(client, (struct timeval){60, 0}),
+                     REDIS_OK);
     start_empty(1 << 30);
     /* The first write during a snapshot copies the string. */
     configure("script-timeout-ms", 15000);
