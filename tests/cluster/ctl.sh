@@ -85,7 +85,7 @@ expect 5 "refused; see 'concordctl status'" get a --endpoints 127.0.0.1:1 \
 
 # ---- the cluster
 expect 0 '' status --endpoints "127.0.0.1:$port" --output json
-[ "$(grep -oE '"log_size_bytes":[0-9]{1,6}[,}]' "$dir/out" | wc -l)" = 3 ] ||
+[ "$(grep -oE '"log_used_bytes":[0-9]{1,6}[,}]' "$dir/out" | wc -l)" = 3 ] ||
     fail 'the size of the log includes unused space'
 expect 0 '' status --endpoints "127.0.0.1:$port"
 [ "$(grep -c ' MiB  *+0.0 s  ' "$dir/out")" = 3 ] || fail 'DISK omits unused space'
