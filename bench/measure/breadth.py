@@ -14,7 +14,7 @@ import shutil
 import statistics
 import sys
 from pathlib import Path
-from typing import Callable, Iterator, NamedTuple, Optional, Sequence
+from typing import Callable, Iterator, Optional, Sequence
 
 import breadth_basics
 import breadth_chart
@@ -39,20 +39,14 @@ TOOLS = by_name(*breadth_tools.FAMILIES)
 FAMILIES = {**by_name(*breadth_basics.FAMILIES, *breadth_values.FAMILIES,
                       *breadth_collections.FAMILIES, *breadth_scripts.FAMILIES,
                       *breadth_clients.FAMILIES), **TOOLS}
-SIZES, VIA_GATEWAY, N_WORST = (1, 10), ' via gateway', 10
+SIZES, VIA_GATEWAY, N_WORST, N_NAMED = (1, 10), ' via gateway', 10, 5
 
 
-class Group(NamedTuple):
-    title: str
-    limit: int  # the ratio that no row should exceed
+DIRECT, GATEWAY, TOOL = GROUPS = ('commands, direct', 'through the gateway, both processes',
+                                  '`concordctl` and the benchmark')
 
 
-DIRECT, GATEWAY, TOOL = GROUPS = (Group('commands, direct', 2),
-                                  Group('through the gateway, both processes', 3),
-                                  Group('`concordctl` and the benchmark', 2))
-
-
-def group_of(row: str) -> Group:
+def group_of(row: str) -> str:
     return GATEWAY if row.endswith(VIA_GATEWAY) else TOOL if row.split('/')[0] in TOOLS else DIRECT
 
 
@@ -142,22 +136,19 @@ def worst_first(r: Results, build: str = NOW) -> dict[str, float]:
     return dict(sorted(ratios.items(), key=lambda item: -item[1]))
 
 
-def group_row(r: Results, group: Group) -> Row:
+def group_row(r: Results, group: str) -> Row:
     builds = [ratios for build in r.builds if (ratios := [
-        ratio for row, ratio in worst_first(r, build).items() if group_of(row) is group])]
-    return builds and (
-        group.title, len(builds[-1]), arrow(map(statistics.geometric_mean, builds)), group.limit,
-        arrow(sum(ratio > group.limit for ratio in ratios) for ratios in builds),
-        arrow(map(max, builds)))
+        ratio for row, ratio in worst_first(r, build).items() if group_of(row) == group])]
+    return builds and (group, len(builds[-1]), arrow(map(statistics.geometric_mean, builds)),
+                       arrow(map(max, builds)))
 
 
 def tables(r: Results) -> str:
-    seeds = [seed for row in r.rows for seed in r.rounds(row, 'seed', NOW)]
-    if not seeds:
-        return ''
-    return table((f'ratio to Redis, seed {seeds[0]}', 'rows', 'geometric mean', 'limit',
-                  'rows above it', 'worst'),
-                 [row for group in GROUPS if (row := group_row(r, group))])
+    slowest = [(row, figure(ratio)) for row, ratio in worst_first(r).items()
+               if group_of(row) == DIRECT]
+    return (table(('ratio to Redis; lower is better', 'rows', 'geometric mean', 'worst'),
+                  [row for group in GROUPS if (row := group_row(r, group))]) +
+            table(('the slowest commands', 'ratio'), slowest[:N_NAMED]))
 
 
 def details(r: Results) -> str:
@@ -174,7 +165,7 @@ def details(r: Results) -> str:
 def chart(r: Results) -> str:
     return breadth_chart.draw([(row, GROUPS.index(group_of(row)), ratio)
                                for row, ratio in worst_first(r).items()],
-                              [group.title.replace('`', '') for group in GROUPS])
+                              [group.replace('`', '') for group in GROUPS])
 
 
 def summary(r: Results) -> list[Row]:

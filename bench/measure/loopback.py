@@ -169,8 +169,8 @@ def measure(args: argparse.Namespace, results: Results) -> None:
 
 
 def tables(r: Results) -> str:
-    return table(('per second', 'Redis', 'ConcordKV', 'ratio', 'lowest', 'highest',
-                  "leader CPU / Redis CPU"),
+    return table(('per second; higher is better', 'Redis', 'ConcordKV', 'ratio', 'lowest',
+                  'highest', "leader CPU / Redis CPU"),
                  [(row, *map(arrow, (
                      r.values(row, 'rate', REDIS), r.values(row, 'rate'), r.ratios(row, 'rate'),
                      r.ratios(row, 'rate', NOW, pick=min), r.ratios(row, 'rate', NOW, pick=max),

@@ -248,17 +248,19 @@ def details(r: Results) -> str:
 def tables(r: Results) -> str:
     loads = [load for load in itertools.product(KINDS, CLIENTS) if title_of(*load) in r.rows]
     return ''.join(
-        table((c.title, f'{peer_title(r, c.peer)}, per s', 'ms', 'ConcordKV, per s', 'ms', 'ratio',
+        table((f'{c.title}; higher is better', f'{peer_title(r, c.peer)}, per s', 'ms',
+               'ConcordKV, per s', 'ms', 'ratio',
                *['ratio with a gateway'] * (c.place == 'leader')),
               [comparison_row(r, c, *load) for load in loads]) for c in COMPARISONS if loads)
 
 
 def headline(r: Results) -> str:
-    """The table of the README."""
+    """The table of the README, with two digits of each rate."""
     servers = {'ConcordKV, gateway': f'gateway {NOW}', 'ConcordKV, direct': f'leader {NOW}',
                **{peer_title(r, peer): peer for peer in (ETCD, VALKEY)}, f'one {REDIS}': REDIS}
     return table(('per second', *servers),
-                 [(kind, *(arrow(r.values(title_of(kind, 50), 'rate', server))
+                 [(kind, *(arrow(float(f'{rate:.2g}')
+                                 for rate in r.values(title_of(kind, 50), 'rate', server))
                            for server in servers.values())) for kind in KINDS])
 
 

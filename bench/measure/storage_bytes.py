@@ -90,8 +90,8 @@ def rows(r: Results) -> list[str]:
 
 
 def tables(r: Results) -> str:
-    return table(('bytes for each byte of key and value', 'keys', 'disk', 'Redis', 'ratio',
-                  'link', 'Redis', 'ratio'),
+    return table(('bytes for each byte of key and value; lower is better', 'keys', 'disk', 'Redis',
+                  'ratio', 'link', 'Redis', 'ratio'),
                  [(row, arrow(r.values(row, 'keys', REDIS)),
                    *(arrow(cell) for place in PLACES for cell in (
                        r.values(row, place), r.values(row, place, REDIS), r.ratios(row, place))))

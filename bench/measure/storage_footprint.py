@@ -129,6 +129,4 @@ The volumes are in memory, and get single writes to {N_SMALL_KEYS} keys of 200 b
 Redis syncs its AOF after each write, and compacts it with `BGREWRITEAOF`.
 
 {tables(r)}\
-The size of [the embedded library](#the-embedded-library) is in its own table.
-
 '''

@@ -112,10 +112,10 @@ def tables(r: Results) -> str:
         return ''
     seconds = r.values(STEADY, 'seconds')[0]
     length = 'a minute' if seconds == 60 else f'{seconds} s'
-    return table(('appends per second', *STORES.values(), 'ratio'),
+    return table(('appends per second; higher is better', *STORES.values(), 'ratio'),
                  [*(line(r, row, row, 'rate') for row in RATES),
                   line(r, f'overwrites for {length}, with a bounded log', STEADY, 'rate')]) + \
-        table(('cost', *STORES.values(), 'ratio'),
+        table(('cost; a higher ratio is better', *STORES.values(), 'ratio'),
               [line(r, title, *source) for title, source in COSTS.items()])
 
 
@@ -123,7 +123,7 @@ def text(r: Results) -> str:
     return f'''\
 [The library](EMBEDDING.md) runs next to Debian's RocksDB, LevelDB, SQLite in WAL mode, and LMDB.
 All have their default options, except for durability. Keys have 12 bytes. Values have 100, half of
-which are random letters. The ratio is to the best other store; above 1, the library leads.
+which are random letters. The ratio is to the best other store.
 **The other stores also keep an index for reads, which the library does not have.**
 
 - A *synced* append or batch is durable when it returns. Each operation counts as an append.

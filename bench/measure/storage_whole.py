@@ -176,7 +176,7 @@ def measure(args: argparse.Namespace, results: Results) -> None:
 def tables(r: Results) -> str:
     rows = sorted((row for row in r.rows if r.values(row, 'whole_s')),
                   key=lambda row: r.values(row, 'keys'))
-    return table(('median, in seconds', 'ConcordKV', 'Redis', 'ratio', 'the work of Redis'),
+    return table(('seconds; lower is better', 'ConcordKV', 'Redis', 'ratio', 'the work of Redis'),
                  [(row, *map(arrow, (r.values(row, 'whole_s'), r.values(row, 'whole_s', REDIS),
                                      r.ratios(row, 'whole_s'))), ROWS[row.partition(': ')[2]])
                   for row in rows])

@@ -156,7 +156,7 @@ def tables(r: Results) -> str:
     def names(row: str) -> list[str]:
         return [n for n in TITLES if n in r.rows.get(row, ()) and (n != BEFORE or n in r.builds)]
     return ''.join(
-        table((f'from {place}', *KINDS),
+        table((f'from {place}; lower is better', *KINDS),
               [(TITLES[name], *(cell(f'{kind} from {place}', name) for kind in KINDS))
                for name in names(f'GET from {place}')]) for place in PLACES.values()
     ) + table(('clients in the two remaining zones', 'writes', 'failed', 'longest wait, ms'),

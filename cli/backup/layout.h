@@ -3,7 +3,7 @@
  *
  * The number is in the name of a file, MANIFEST/format-<number>, so that it
  * reaches an off-site copy that only adds files. MANIFEST is a folder, so that
- * a reader of format 1 or 2 fails. See docs/reference/BACKUP.md.
+ * a reader of format 1 or 2 fails. See cli/backup/README.md.
  *
  * A stored backup can have the links `log` and chain-* into a history
  * (history.h). Readers skip them. All functions block. */

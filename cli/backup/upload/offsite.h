@@ -47,9 +47,9 @@ void offsite_init(struct offsite *o, const struct invocation *in,
  * file_list. */
 int offsite_scan(struct offsite *o);
 /* A follow_job_cb that copies to the remote, and executes the command, with
- * BACKUP_DIR, BACKUP_NEW and BACKUP_PACKED of docs/BACKUP.md. If the directory
- * was rolled back (rollback.h), it creates a newer history instead, and fails.
- */
+ * BACKUP_DIR, BACKUP_NEW and BACKUP_PACKED of docs/reference/BACKUP.md. If the
+ * directory was rolled back (rollback.h), it creates a newer history instead,
+ * and fails. */
 int offsite_run(const void *offsite);
 /* --repair, after offsite_run and instead of offsite_confirm: replace each file
  * of the copy that differs from an intact local file. Returns an exit code,
