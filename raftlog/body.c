@@ -8,24 +8,27 @@
 #include "util/lz4_block.h"
 
 void body_compress(struct frame_header *h, uint8_t *frame, size_t block_bytes,
-                   uint8_t *scratch)
+                   struct bytes lz4, uint8_t *scratch)
 {
     uint8_t *body = frame + FRAME_HEADER_SIZE;
     size_t in_last_block;
-    size_t size;
 
     assert(h->frame_bytes > block_bytes && h->raw_bytes == h->body_bytes &&
            h->raw_bytes <= FRAME_RAW_BYTES_MAX);
     in_last_block =
         FRAME_HEADER_SIZE + h->raw_bytes - (h->frame_bytes - block_bytes);
-    size = lz4_block_compress(body, h->raw_bytes, in_last_block, scratch);
-    if (size == 0) {
+    if (lz4.size == 0) {
+        lz4.data = scratch;
+        lz4.size =
+            lz4_block_compress(body, h->raw_bytes, in_last_block, scratch);
+    }
+    if (lz4.size == 0 || lz4.size + in_last_block > h->raw_bytes) {
         return;
     }
-    memcpy(body, scratch, size);
+    memcpy(body, lz4.data, lz4.size);
     h->flags |= FRAME_COMPRESSED;
-    h->body_bytes = (uint32_t)size;
-    h->frame_bytes = (uint32_t)frame_size(size, block_bytes);
+    h->body_bytes = (uint32_t)lz4.size;
+    h->frame_bytes = (uint32_t)frame_size(lz4.size, block_bytes);
 }
 
 void body_buffer_close(struct body_buffer *buffer)

@@ -12,9 +12,10 @@
 #include "raftlog/record.h"
 
 /* Compress the plain body at frame + FRAME_HEADER_SIZE if that saves a disk
- * block, and update h. scratch has space for h->frame_bytes. */
+ * block, and update h. lz4 is the compressed body if the caller has it, or else
+ * empty. scratch has space for h->frame_bytes. */
 void body_compress(struct frame_header *h, uint8_t *frame, size_t block_bytes,
-                   uint8_t *scratch);
+                   struct bytes lz4, uint8_t *scratch);
 
 /* Memory for one decompressed body at a time. Initialize with zeroes. */
 struct body_buffer {

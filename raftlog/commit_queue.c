@@ -183,7 +183,9 @@ static void compress(struct raftlog *log, struct frame_header *h)
     uint32_t good = h->raw_bytes / COMPRESS_GOOD_PART;
     bool is_good;
     if (log->active->may_compress) {
-        body_compress(h, frame, log->align, scratch);
+        struct bytes body = {frame + FRAME_HEADER_SIZE, h->raw_bytes};
+        body_compress(h, frame, log->align, precompressed_find(log, body),
+                      scratch);
         is_good = h->raw_bytes - h->body_bytes >= good;
     } else {
         is_good = lz4_block_compress(frame + FRAME_HEADER_SIZE, h->raw_bytes,
@@ -300,6 +302,7 @@ static void entries_submit(struct raftlog *log, const struct plan *p)
     if (compresses) {
         compress(log, &h);
     }
+    precompressed_clear(log);
     ref.first = log->commit.unframed_first;
     ref.last = log->commit.unframed_first + p->n - 1;
     ref.segment = log->active;

@@ -27,6 +27,7 @@
 #include "raftlog/hardstate.h"
 #include "raftlog/job.h"
 #include "raftlog/log_index.h"
+#include "raftlog/precompressed.h"
 #include "raftlog/raftlog.h"
 #include "raftlog/record.h"
 #include "raftlog/segment.h"
@@ -187,6 +188,7 @@ struct raftlog {
     uint64_t epoch;
 
     struct commit_queue commit;
+    struct precompressed precompressed;
     struct hard_write hard;
     struct watermark watermark;
 
@@ -234,6 +236,11 @@ void raftlog_internal_fail(struct raftlog *log, const struct err_info *info);
 /* Call io.progress if something changed. */
 void raftlog_internal_progress(struct raftlog *log);
 void raftlog_internal_segment_unref(struct segment *segment);
+
+/* ---- precompressed.c ---- */
+/* The LZ4 block of this body, borrowed until the next call; empty: none. */
+struct bytes precompressed_find(const struct raftlog *log, struct bytes body);
+void precompressed_clear(struct raftlog *log);
 
 /* ---- commit_queue.c ---- */
 /* Start the writes that are due and possible. */

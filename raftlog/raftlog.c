@@ -153,6 +153,7 @@ static void log_free(struct raftlog *log)
     }
     file_buffer_free(log->hard.block, log->align);
     file_buffer_free(log->commit.buffer, log->commit.buffer_bytes);
+    precompressed_clear(log);
     cache_close(&log->cache);
     log_index_close(&log->index);
     free(log->pool);

@@ -5,6 +5,9 @@
  * other followers get the same piece, also a spare one a few milliseconds
  * later. A follower that lags by more gets pieces of its own.
  *
+ * Entries have the same encoding in a message and in the log. So the log of the
+ * leader and of each follower also gets the piece (raftlog/precompressed.h).
+ *
  * Thread: the loop. */
 #ifndef NODE_REPLICA_COMPRESSION_H
 #define NODE_REPLICA_COMPRESSION_H
@@ -35,12 +38,17 @@ const struct compression_piece *compression_find(const struct replica *r,
                                                  uint64_t first, uint64_t end);
 /* Whether to call compression_add for entries of this encoded size. */
 bool compression_is_due(struct replica *r, size_t size);
-/* Make a piece of the encoded entries first..last, borrowed as above. NULL:
+/* Make a piece of the entries first..last, borrowed as above. They are encoded
+ * in the block `entries`, and may be those that the log appends next. NULL:
  * they do not compress. */
 const struct compression_piece *compression_add(struct replica *r,
                                                 uint64_t first, uint64_t last,
                                                 uint64_t last_term,
-                                                struct bytes entries);
+                                                void *entries);
+/* Call before the entries of a compressed message are appended. The block
+ * `plain` is its result of compressed_expand. */
+void compression_received(struct replica *r, void *block, size_t size,
+                          void *plain);
 /* Drop the oldest pieces, as far as they end by this index. */
 void compression_evict(struct replica *r, uint64_t index);
 

@@ -147,6 +147,9 @@ static void handle_entries(struct replica *r, const struct raft_event *event,
             note_large_entry(r, first + i, e->buf.len);
         }
     }
+    if (event->type == RAFT_SUBMIT) {
+        replication_prepare(r, first, entries, n);
+    }
     rv = raftlog_append(r->log, first, entries, n);
     if (rv != 0) {
         driver_fatal(r, rv, "cannot append entries %llu to %llu: %s",

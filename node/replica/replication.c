@@ -232,13 +232,32 @@ static bool send_piece(struct replica *r, struct replica_peer *peer,
     }
     if (compresses) {
         piece = compression_add(r, range->sent + 1, range->sent + n, last_term,
-                                (struct bytes){frame.body, bytes});
+                                frame.body);
     }
     if (piece == NULL) {
         return send_frame(r, peer, &frame, n, last_term, bytes);
     }
     wire_frame_clear(&frame);
     return send_compressed(r, peer, piece);
+}
+
+/* Another voter needs each batch at once, so it would get this piece anyway. */
+void replication_prepare(struct replica *r, uint64_t first,
+                         const struct raftlog_entry *entries, size_t n)
+{
+    size_t bytes;
+    void *block;
+    if (r->raft.configuration.n == 1 || n > PIECE_ENTRIES ||
+        piece_length(entries, n, &bytes) < n || bytes < COMPRESSED_RAW_MIN ||
+        replica_n_voters_connected(r) < 2 || !compression_is_due(r, bytes)) {
+        return;
+    }
+    block = encode_entries(entries, n, bytes);
+    if (block != NULL) {
+        (void)compression_add(r, first, first + n - 1, entries[n - 1].term,
+                              block);
+        block_unref(block);
+    }
 }
 
 /* Send the next n entries of the range, unless it is dropped. */

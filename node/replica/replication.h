@@ -17,6 +17,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+struct raftlog_entry;
 struct replica;
 struct replica_peer;
 
@@ -57,6 +58,9 @@ struct replication {
     uint64_t announced_term;  /* by replication_announce_term */
 };
 
+/* As leader, before a batch is appended: compress it for followers and log. */
+void replication_prepare(struct replica *r, uint64_t first,
+                         const struct raftlog_entry *entries, size_t n);
 /* Carry out an AppendEntries of libraft. */
 void replication_send(struct replica *r, struct replica_peer *peer,
                       const struct raft_append_entries *args);

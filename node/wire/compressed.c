@@ -105,3 +105,13 @@ int compressed_expand(struct bytes message, void **out, struct err_info *info)
     *out = block;
     return 0;
 }
+
+struct bytes compressed_lz4(struct bytes message, size_t *raw_size)
+{
+    struct byte_reader r = byte_reader(message.data + 1, message.size - 1);
+
+    *raw_size = byte_get_u32(&r);
+    (void)byte_get(&r, byte_get_u8(&r));
+    assert(!r.failed);
+    return (struct bytes){r.at, byte_left(&r)};
+}

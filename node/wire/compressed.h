@@ -51,5 +51,8 @@ static inline bool compressed_is(struct bytes message)
  * caller drops the reference. The sizes are checked before memory is allocated.
  * Errors: ERR_PROTOCOL, ERR_NOMEM. */
 int compressed_expand(struct bytes message, void **out, struct err_info *info);
+/* The LZ4 block of a message that compressed_expand has accepted. It decodes to
+ * the last *raw_size bytes of the plain message. */
+struct bytes compressed_lz4(struct bytes message, size_t *raw_size);
 
 #endif

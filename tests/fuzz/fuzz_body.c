@@ -50,7 +50,7 @@ static void encode(const uint8_t *data, uint32_t size)
 
     assert(frame != NULL);
     memcpy(frame + FRAME_HEADER_SIZE, data, size);
-    body_compress(&h, frame, BLOCK, frame + plain);
+    body_compress(&h, frame, BLOCK, (struct bytes){0}, frame + plain);
     assert((h.frame_bytes < plain) == (h.flags == FRAME_COMPRESSED));
     assert(body_open(&h, frame, &buffer, &body) == 0);
     assert(byte_left(&body.records) == size);

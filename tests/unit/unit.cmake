@@ -89,6 +89,8 @@ target_link_options(unit_snapshot_test_format PRIVATE
                     LINKER:--wrap=LZ4F_decompress)
 target_link_options(unit_node_snapshots_test_transfer PRIVATE
                     LINKER:--wrap=snapshot_block_compress)
+target_link_options(unit_node_replica_test_compression PRIVATE
+                    LINKER:--wrap=lz4_block_compress)
 
 # The clock of unit/cli/cluster/fake_cluster.h.
 foreach(name cluster_test_client data_test_import data_test_export)

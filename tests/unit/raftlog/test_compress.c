@@ -55,6 +55,86 @@ static void test_compress_only_if_a_block_is_saved(void **state)
     assert_false(append_noise(x, 4100, 8000));
 }
 
+/* The rest of a length in an LZ4 block. */
+static void put_length(struct byte_writer *w, size_t n)
+{
+    for (; n >= 255; n -= 255) {
+        byte_put_u8(w, 255);
+    }
+    byte_put_u8(w, (uint8_t)n);
+}
+
+/* Give the log the record of an entry of the fixture. Its LZ4 block has the
+ * first n_literals bytes as they are, which the log's own block would not.
+ * Returns the size of the block. */
+static size_t precompress(struct log_owner *x, uint64_t index, uint64_t term,
+                          unsigned n_literals)
+{
+    enum { PERIOD = 256, LAST_LITERALS = 12, LONG = 15, MATCH_MIN = 4 };
+    struct raftlog_entry e = fixture_entry(index, term, LARGE);
+    size_t size = record_size(&e);
+    uint8_t *plain = block_new(size), *lz4 = block_new(2 * size);
+    struct byte_writer w = byte_writer(plain, size);
+    struct precompressed p = {{plain, size}, {lz4, 0}, plain, lz4};
+    record_encode(&w, &e);
+    w = byte_writer(lz4, 2 * size);
+    byte_put_u8(&w, LONG << 4 | LONG);
+    put_length(&w, n_literals - LONG);
+    byte_put(&w, plain, n_literals);
+    byte_put_u16(&w, PERIOD);
+    put_length(&w, size - n_literals - LAST_LITERALS - MATCH_MIN - LONG);
+    byte_put_u8(&w, LAST_LITERALS << 4);
+    byte_put(&w, plain + size - LAST_LITERALS, LAST_LITERALS);
+    p.lz4.size = (size_t)(w.at - lz4);
+    raftlog_set_precompressed(x->log, &p);
+    block_unref(e.block);
+    block_unref(plain);
+    block_unref(lz4);
+    return p.lz4.size;
+}
+
+static void test_compress_block_of_the_owner_survives_restart(void **state)
+{
+    struct log_owner *x = *state;
+    size_t size;
+    open_compressing(x);
+    size = precompress(x, 1, 1, 5000);
+    assert_int_equal(append(x, LARGE), 2);
+    assert_int_equal(x->log->commit.frame.header.body_bytes, size);
+    assert_null(x->log->precompressed.lz4_block);
+    log_owner_kill(x);
+    open_compressing(x);
+    fixture_check_range(x, 1, 1, 1, LARGE);
+}
+
+static void test_compress_block_of_other_entries_is_ignored(void **state)
+{
+    struct log_owner *x = *state;
+    open_compressing(x);
+    precompress(x, 2, 1, 5000);
+    assert_int_equal(append(x, LARGE), 1);
+    precompress(x, 2, 2, 5000);
+    assert_int_equal(append(x, LARGE), 1);
+    precompress(x, 3, 1, 5000);
+    fixture_append_durable(x, 3, 2, 1, LARGE);
+    log_owner_kill(x);
+    open_compressing(x);
+    fixture_check_range(x, 1, 4, 1, LARGE);
+}
+
+static void test_compress_block_of_the_owner_has_the_same_rules(void **state)
+{
+    struct log_owner *x = *state;
+    open_compressing(x);
+    precompress(x, 1, 1, 9000); /* saves no block */
+    assert_int_equal(append(x, LARGE), 3);
+    assert_int_equal(x->log->commit.frame.header.flags, 0);
+    assert_int_equal(append(x, LARGE), 3); /* after that poor result */
+    raftlog_set_compression(x->log, false);
+    precompress(x, 3, 1, 5000);
+    assert_int_equal(append(x, LARGE), 3);
+}
+
 static void test_compress_begins_with_a_new_segment_version(void **state)
 {
     struct log_owner *x = *state;
@@ -379,6 +459,9 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         fixture_test(test_compress_only_if_a_block_is_saved),
+        fixture_test(test_compress_block_of_the_owner_survives_restart),
+        fixture_test(test_compress_block_of_other_entries_is_ignored),
+        fixture_test(test_compress_block_of_the_owner_has_the_same_rules),
         fixture_test(test_compress_begins_with_a_new_segment_version),
         fixture_test(test_compress_without_a_gain_ends_no_segment),
         fixture_test(test_compress_while_off_ends_no_segment),

@@ -1,4 +1,5 @@
-/* Which followers get compressed entries, and how often LZ4 runs for them. */
+/* Which followers get compressed entries, and how often LZ4 runs for them and
+ * for the logs. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -15,6 +16,18 @@
 enum { VALUE_BYTES = 4000 };
 
 static struct harness s;
+static unsigned n_lz4_calls;
+
+size_t __real_lz4_block_compress(const void *raw, size_t raw_size,
+                                 size_t saving, void *out);
+size_t __wrap_lz4_block_compress(const void *raw, size_t raw_size,
+                                 size_t saving, void *out);
+size_t __wrap_lz4_block_compress(const void *raw, size_t raw_size,
+                                 size_t saving, void *out)
+{
+    n_lz4_calls++;
+    return __real_lz4_block_compress(raw, raw_size, saving, out);
+}
 
 static uint64_t last_index(void)
 {
@@ -201,6 +214,164 @@ static void test_compression_damaged_message_is_dropped(void **state)
     harness_close(&s);
 }
 
+/* ---- the log ---- */
+
+enum { LARGE_BYTES = 10000 }; /* 3 blocks of the log, or 1 compressed */
+
+static uint64_t stored_bytes(void)
+{
+    struct raftlog_stats stats;
+    raftlog_get_stats(s.r->log, &stats);
+    return stats.stored_bytes;
+}
+
+/* Receive the entries first..last from the leader of `term` in a compressed
+ * message, whose body lacks their first n_in_head bytes. Each is a barrier that
+ * is filled with its index and term. */
+static void receive(uint64_t term, uint64_t first, uint64_t last,
+                    size_t n_in_head)
+{
+    static uint8_t raw[3 * LARGE_BYTES], value[LARGE_BYTES];
+    struct byte_writer w = byte_writer(raw, sizeof raw);
+    struct wire_message m = harness_message(WIRE_APPEND_ENTRIES);
+    struct lz4_policy policy = {0};
+    struct compressed_body body;
+    struct wire_frame f;
+    uint8_t *block;
+
+    for (uint64_t i = first; i <= last; i++) {
+        memset(value, (int)(16 * term + i), sizeof value);
+        wire_entry_put(&w, RAFT_BARRIER, term, value, sizeof value);
+    }
+    m.as.raft.append_entries = (struct raft_append_entries){
+        .term = term,
+        .prev_log_index = first - 1,
+        .prev_log_term = raftlog_term(s.r->log, first - 1),
+        .n_entries = (unsigned)(last - first + 1)};
+    wire_encode(&m, &f);
+    memcpy(f.head + f.head_size, raw, n_in_head);
+    f.head_size += (uint32_t)n_in_head;
+    assert_true(compressed_make(
+        &policy,
+        (struct bytes){raw + n_in_head, (size_t)(w.at - raw) - n_in_head},
+        &body));
+    compressed_attach(&f, &body);
+    block = memcpy(block_new(f.head_size + body.size), f.head, f.head_size);
+    memcpy(block + f.head_size, body.block, body.size);
+    n_lz4_calls = 0;
+    replica_receive(s.r, term, block, block_size(block));
+    block_unref(block);
+    block_unref(body.block);
+    wire_frame_clear(&f);
+}
+
+/* The same, and return how often the log has compressed them. */
+static unsigned store(uint64_t term, uint64_t first, uint64_t last,
+                      size_t n_in_head)
+{
+    uint64_t before = stored_bytes();
+    receive(term, first, last, n_in_head);
+    harness_settle(&s);
+    assert_int_equal(raftlog_durable_index(s.r->log), last);
+    assert_in_range(stored_bytes() - before, 1, LARGE_BYTES / 10);
+    return n_lz4_calls;
+}
+
+/* A follower of node 2 with the entries 1..4, in a segment for compressed
+ * frames. Its clock stands still, so the feature level plays no part. */
+static void follow(void)
+{
+    harness_follow(&s, 3);
+    raftlog_set_compression(s.r->log, true);
+    receive(2, 4, 4, 0);
+    harness_settle(&s);
+}
+
+static void expect_entry(void *ctx, int status, uint64_t first,
+                         const struct raftlog_entry *entries, size_t n)
+{
+    uint64_t *next = ctx;
+    assert_int_equal(status, 0);
+    assert_int_equal(first, *next);
+    for (const struct raftlog_entry *e = entries; e < entries + n; e++) {
+        uint8_t value[LARGE_BYTES];
+        memset(value, (int)(16 * e->term + (*next)++), sizeof value);
+        assert_int_equal(e->size, sizeof value);
+        assert_memory_equal(e->data, value, sizeof value);
+    }
+}
+
+/* After a restart, the log must have the entries of `receive` from 4 on. */
+static void expect_log(uint64_t last, uint64_t last_term)
+{
+    uint64_t next = 4;
+    harness_reopen(&s);
+    assert_int_equal(last_index(), last);
+    assert_int_equal(raftlog_term(s.r->log, last), last_term);
+    for (uint64_t i = next; i <= last; i++) {
+        assert_int_equal(raftlog_read(s.r->log, i, i, 1, expect_entry, &next),
+                         0);
+        harness_settle(&s);
+    }
+    assert_int_equal(next, last + 1);
+    harness_close(&s);
+    assert_int_equal(block_bytes_in_use(), 0);
+}
+
+static void test_compression_follower_stores_the_piece_as_it_is(void **state)
+{
+    (void)state;
+    follow();
+    assert_int_equal(store(2, 5, 6, 0), 0);
+    assert_int_equal(store(3, 6, 7, 0), 0); /* a new leader replaces entry 6 */
+    expect_log(7, 3);
+}
+
+static void test_compression_piece_of_other_bytes_is_not_stored(void **state)
+{
+    (void)state;
+    follow();
+    assert_int_equal(store(2, 4, 5, 0), 1); /* entry 4 is repeated */
+    assert_int_equal(store(2, 6, 6, 1), 1);
+    receive(2, 6, 6, 0); /* nothing is appended */
+    assert_int_equal(store(3, 6, 6, 1), 1);
+    expect_log(6, 3);
+}
+
+static void test_compression_waiting_pieces_share_a_frame(void **state)
+{
+    (void)state;
+    follow();
+    assert_int_equal(store(2, 5, 5, 0), 0);
+    for (uint64_t i = 6; i <= 8; i++) {
+        receive(2, i, i, 0);
+    }
+    harness_settle(&s);
+    assert_int_equal(n_lz4_calls, 1); /* for 7 and 8 */
+    expect_log(8, 2);
+}
+
+static void test_compression_runs_once_for_log_and_links(void **state)
+{
+    (void)state;
+    lead();
+    raftlog_set_compression(s.r->log, true);
+    propose(LARGE_BYTES); /* ends the plain segment */
+    for (unsigned compresses_links = 0; compresses_links < 2;
+         compresses_links++) {
+        uint64_t before = stored_bytes();
+        acknowledge(2);
+        s.r->options.compresses_links = compresses_links;
+        harness_clear_sent(&s);
+        n_lz4_calls = 0;
+        propose(LARGE_BYTES);
+        assert_int_equal(n_compressed_to(2, last_index()), compresses_links);
+        assert_in_range(stored_bytes() - before, 1, LARGE_BYTES / 10);
+        assert_int_equal(n_lz4_calls, 1);
+    }
+    harness_close(&s);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -212,6 +383,10 @@ int main(void)
         cmocka_unit_test(test_compression_option_applies_at_once),
         cmocka_unit_test(test_compression_piece_is_only_for_its_term_and_range),
         cmocka_unit_test(test_compression_damaged_message_is_dropped),
+        cmocka_unit_test(test_compression_follower_stores_the_piece_as_it_is),
+        cmocka_unit_test(test_compression_piece_of_other_bytes_is_not_stored),
+        cmocka_unit_test(test_compression_waiting_pieces_share_a_frame),
+        cmocka_unit_test(test_compression_runs_once_for_log_and_links),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
