@@ -368,6 +368,31 @@ static void test_script_that_has_not_run_has_no_image(void **state)
         SCRIPT_INVALID);
 }
 
+static void test_script_image_has_lines_but_no_garbage(void **state)
+{
+    enum { N_FUNCTIONS = 100 };
+    struct host *h = *state;
+    struct buffer source = {0};
+    size_t before;
+
+    check(h, "return 0", SCRIPT_DONE, ":0");
+    before = script_engine_memory(h->engine) - script_engine_heap(h->engine);
+    for (int i = 0; i < N_FUNCTIONS; i++) {
+        buffer_printf(&source,
+                      "local function f(a) return a.b, a.c, a.d end\n");
+    }
+    buffer_printf(&source, "local job\nreturn job.id%c", '\0');
+    for (int run = 0; run < 2; run++) {
+        check(h, (const char *)buffer_data(&source), SCRIPT_DONE,
+              "user_script:102: attempt to index local 'job'");
+    }
+    /* `before` has two images with the libraries, and this is a third. */
+    assert_in_range(script_engine_memory(h->engine) -
+                        script_engine_heap(h->engine) - before - before / 2,
+                    N_FUNCTIONS * 100, N_FUNCTIONS * 400);
+    buffer_close(&source);
+}
+
 /* ---- the C stack ---- */
 
 static const char *const deep[][2] = {
@@ -442,6 +467,7 @@ int main(void)
         TEST(test_script_stop_by_host_cannot_be_caught),
         TEST(test_script_images_are_bounded_and_evicted_by_use),
         TEST(test_script_that_has_not_run_has_no_image),
+        TEST(test_script_image_has_lines_but_no_garbage),
         TEST(test_script_deep_recursion_fits_the_stack),
     };
 
