@@ -433,51 +433,49 @@ bool bound_narrow(const struct proposal *p, bound_key_cb *cb, void *ctx,
     return n.is_known;
 }
 
-struct smallness {
-    bool is_single, is_small;
-    uint64_t n_elements;
-};
-
-/* proposal_visit_cb. One command may take long or return an element, but many
- * together could reach a limit that way. */
-static void check_small(void *ctx, const struct command *c, uint32_t argc,
-                        const struct bytes *argv)
+/* One command may take long, or return one element even if that is large: the
+ * limit on replies always allows a single value. */
+static bool is_small_command(const struct proposal *p)
 {
-    struct command_effects e = command_effects(c, argc, argv);
-    struct smallness *s = ctx;
+    const struct outline *o = &p->outline;
+    struct command_effects e;
 
-    s->n_elements += number_min(e.growth.n_elements, COMMAND_ARGS_MAX);
-    s->is_small &=
-        e.growth.bytes + e.growth.n_copies == 0 &&
-        c->code != COMMAND_CODE_APPEND && c->code != COMMAND_CODE_MOVE &&
-        (e.reply == COMMAND_REPLY_SMALL
-             ? s->is_single ||
-                   (!e.is_long && (c->categories & CATEGORY_HYPERLOGLOG) == 0)
-             : s->is_single && e.reply == COMMAND_REPLY_ELEMENTS &&
-                   e.n_elements == 1 && e.keys.n == 1);
-}
-
-/* Test quickly whether a write is too small to reach any limit. A write that
- * returns one element passes even if that element is large, because the limit
- * on replies always allows a single value. */
-bool bound_is_small(const struct proposal *p, uint32_t size,
-                    struct command_growth *growth)
-{
-    enum { BYTES_MAX = 64 * 1024, ELEMENTS_MAX = 256 };
-    struct smallness s = {p->kind == PROPOSAL_COMMAND, true, 0};
-
-    if (p->needs_trial || size > BYTES_MAX ||
-        !(s.is_single || p->transaction.is_batch) ||
-        (p->transaction.flags & (COMMAND_READ | COMMAND_MOVES)) != 0) {
+    if (o->growth.bytes + o->growth.n_copies > 0 ||
+        (o->traits & OUTLINE_REWRITES) != 0) {
         return false;
     }
-    if (s.is_single) {
-        check_small(&s, command_by_code(p->code), p->argc, p->argv);
-    } else {
-        proposal_visit(p, check_small, &s);
+    if ((o->traits & OUTLINE_RETURNS) == 0) {
+        return true;
     }
-    *growth = (struct command_growth){.n_elements = s.n_elements};
-    return s.is_small && s.n_elements <= ELEMENTS_MAX;
+    e = command_effects(command_by_code(p->code), p->argc, p->argv);
+    return e.reply == COMMAND_REPLY_ELEMENTS && e.n_elements == 1 &&
+           e.keys.n == 1;
+}
+
+/* Many such commands together could reach a limit. A name in a stream that is
+ * too long fails one request of a batch, but all of a transaction. */
+static bool is_small_transaction(const struct proposal *p, uint32_t size)
+{
+    enum { COMMANDS_MAX = 16 };
+
+    return outline_is_plain(&p->outline) &&
+           (p->transaction.is_batch ||
+            (p->transaction.n_commands <= COMMANDS_MAX &&
+             (size <= STREAM_NAME_MAX ||
+              (p->outline.categories & CATEGORY_STREAM) == 0)));
+}
+
+bool bound_is_small(const struct proposal *p, uint32_t size)
+{
+    enum { BYTES_MAX = 64 * 1024, ELEMENTS_MAX = 256 };
+
+    if (p->needs_trial || size > BYTES_MAX ||
+        p->outline.growth.n_elements > ELEMENTS_MAX) {
+        return false;
+    }
+    return p->kind == PROPOSAL_COMMAND ? is_small_command(p)
+                                       : p->kind == PROPOSAL_TRANSACTION &&
+                                             is_small_transaction(p, size);
 }
 
 bool bound_may_exceed(const struct proposal *p, const struct bound_state *state,

@@ -62,10 +62,9 @@ typedef bool bound_key_cb(void *ctx, unsigned db, struct bytes key,
 bool bound_narrow(const struct proposal *p, bound_key_cb *cb, void *ctx,
                   struct bound_state *state);
 /* Whether a decoded write of `size` bytes is far below all limits, whatever the
- * store holds. If so, *growth is set as by proposal_growth, and the slower
- * bound_may_exceed is not needed. Most writes pass this test. */
-bool bound_is_small(const struct proposal *p, uint32_t size,
-                    struct command_growth *growth);
+ * store holds. If so, the slower bound_may_exceed is not needed. Most writes
+ * pass this test. */
+bool bound_is_small(const struct proposal *p, uint32_t size);
 /* Whether the write may reach one of the limits, and so needs a trial. `p` must
  * be decoded and must not have needs_trial set. Its argv is overwritten, unless
  * it is a single command. */

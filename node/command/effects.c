@@ -80,7 +80,7 @@ void effects_encode(const struct effects *e, struct byte_writer *w)
 }
 
 static int get_command(struct byte_reader *r, struct bytes *argv,
-                       struct effect *out)
+                       struct outline *outline, struct effect *out)
 {
     int rc = command_decode(r, &out->command, &out->argc);
 
@@ -91,17 +91,21 @@ static int get_command(struct byte_reader *r, struct bytes *argv,
     /* An effect is a write, or a read that turns on the revision numbers of
      * keys (COMMAND_REVISES). It is never a script or ONCE itself
      * (COMMAND_TRIAL). */
-    return (out->command->flags & (COMMAND_WRITE | COMMAND_REVISES)) != 0 &&
-                   (out->command->flags & COMMAND_TRIAL) == 0 &&
-                   command_decode_args(r, out->command, out->argc, argv)
-               ? 0
-               : ERR_CORRUPT;
+    if ((out->command->flags & (COMMAND_WRITE | COMMAND_REVISES)) == 0 ||
+        (out->command->flags & COMMAND_TRIAL) != 0) {
+        return ERR_CORRUPT;
+    }
+    if (outline != NULL) {
+        return outline_read(outline, out->command, out->argc, r);
+    }
+    return command_decode_args(r, out->command, out->argc, argv) ? 0
+                                                                 : ERR_CORRUPT;
 }
 
-/* Decode and validate one effect. If argv is NULL, the arguments of a command
- * are checked but not returned. */
+/* Decode and validate one effect. The arguments of a command go to argv, or the
+ * command is added to the outline; either or both are NULL. */
 static int get_effect(struct byte_reader *r, struct bytes *argv,
-                      struct effect *out)
+                      struct outline *outline, struct effect *out)
 {
     uint8_t head = byte_get_u8(r);
 
@@ -122,7 +126,7 @@ static int get_effect(struct byte_reader *r, struct bytes *argv,
         return stamp_decode(r, &out->stamp) ? 0 : ERR_CORRUPT;
     }
     if (out->kind == EFFECT_COMMAND) {
-        return get_command(r, argv, out);
+        return get_command(r, argv, outline, out);
     }
     if (out->kind == EFFECT_KEEP_TOKEN) {
         bool has_key = encoding_get_bytes(r, &out->key);
@@ -141,7 +145,8 @@ static int get_effect(struct byte_reader *r, struct bytes *argv,
                : ERR_CORRUPT;
 }
 
-int effects_decode(struct byte_reader *r, struct effects *out)
+int effects_decode(struct byte_reader *r, struct effects *out,
+                   struct outline *outline)
 {
     memset(out, 0, sizeof *out);
     if (!encoding_get_bytes(r, &out->reply) || out->reply.size == 0) {
@@ -150,7 +155,7 @@ int effects_decode(struct byte_reader *r, struct effects *out)
     out->list = (struct bytes){r->at, byte_left(r)};
     for (; byte_left(r) > 0; out->n++) {
         struct effect e;
-        int rc = get_effect(r, NULL, &e);
+        int rc = get_effect(r, NULL, outline, &e);
         if (rc != 0) {
             return rc;
         }
@@ -162,7 +167,7 @@ int effects_decode(struct byte_reader *r, struct effects *out)
 
 bool effects_next(struct byte_reader *r, struct bytes *argv, struct effect *out)
 {
-    return byte_left(r) > 0 && get_effect(r, argv, out) == 0;
+    return byte_left(r) > 0 && get_effect(r, argv, NULL, out) == 0;
 }
 
 /* ---- running ---- */

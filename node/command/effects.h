@@ -23,6 +23,7 @@
 #define NODE_COMMAND_EFFECTS_H
 
 #include "node/command/stamp.h"
+#include "node/command/outline.h"
 
 enum effect_kind {
     EFFECT_COMMAND = 1,
@@ -73,8 +74,10 @@ void effect_run(const struct effect *e, uint64_t seed, uint64_t position,
 uint64_t effects_size(const struct effects *e);
 void effects_encode(const struct effects *e, struct byte_writer *w);
 /* Decode and validate all bytes up to the end of r, from which *out borrows.
- * Errors: ERR_CORRUPT; ERR_VERSION unknown command. */
-int effects_decode(struct byte_reader *r, struct effects *out);
+ * Adds the commands to *outline. Errors: ERR_CORRUPT; ERR_VERSION unknown
+ * command; ERR_NOMEM. */
+int effects_decode(struct byte_reader *r, struct effects *out,
+                   struct outline *outline);
 /* Read the next effect. `r` must start as a reader of the `list` that
  * effects_decode has validated, and argv needs space for argc_max arguments.
  * Returns false at the end of the list. */

@@ -27,6 +27,10 @@ int command_decode(struct byte_reader *r, const struct command **command,
  * if they are malformed. */
 bool command_decode_args(struct byte_reader *r, const struct command *command,
                          uint32_t argc, struct bytes *argv);
+/* Both steps, for bytes that were validated. Returns argc; 0 at their end. */
+uint32_t command_decode_next(struct byte_reader *r,
+                             const struct command **command,
+                             struct bytes *argv);
 
 /* varint size, bytes */
 void encoding_put_bytes(struct byte_writer *w, struct bytes b);

@@ -99,6 +99,7 @@ struct proposal {
                          * longest command */
     struct transaction transaction;
     struct effects effects;
+    struct outline outline;      /* of its commands or effects; set by decode */
     struct bytes inline_argv[8]; /* argv of short commands; last, not cleared */
 };
 
@@ -121,8 +122,7 @@ typedef void proposal_visit_cb(void *ctx, const struct command *c,
 void proposal_visit(const struct proposal *p, proposal_visit_cb *cb, void *ctx);
 /* The version of a decoded proposal. */
 const struct version *proposal_version(const struct proposal *p);
-/* Whether a decoded proposal has a command with this flag. Changes argv unless
- * it is a command. */
+/* Whether a decoded proposal has a command with this flag. */
 bool proposal_calls(const struct proposal *p, uint64_t flag);
 /* needs_trial of an encoded proposal. */
 bool proposal_needs_trial(const void *payload, size_t size);
@@ -135,7 +135,7 @@ unsigned proposal_level(const void *payload, size_t size);
 /* Whether it is ACL SETUSER or DELUSER, or changes a setting. */
 bool proposal_changes_users(const struct proposal *p);
 /* What a decoded proposal can add to the data beyond its own size, at most.
- * Nothing if a trial has checked or will check it. Changes argv likewise. */
+ * Nothing if a trial has checked or will check it. */
 struct command_growth proposal_growth(const struct proposal *p);
 /* For command_env.random: random, but the same on every node. */
 uint64_t proposal_seed(const struct proposal *p);
@@ -144,7 +144,8 @@ uint64_t proposal_seed(const struct proposal *p);
  * env->limits. The reply is for the client. See env->error. */
 void proposal_run(const struct proposal *p, struct command_env *env,
                   struct buffer *reply);
-/* Whether it may run for long, and calls store_pace to allow pauses. */
+/* Whether a decoded proposal may run for long, and calls store_pace to allow
+ * pauses. */
 bool proposal_is_long(const struct proposal *p);
 /* Set the clock in an encoded proposal. */
 void proposal_set_clock(void *payload, uint32_t size, uint64_t clock_ms);

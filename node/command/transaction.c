@@ -7,6 +7,7 @@
 #include "node/command/encoding.h"
 #include "node/command/elements.h"
 #include "node/command/laps.h"
+#include "node/command/outline.h"
 #include "node/command/source.h"
 #include "util/err.h"
 
@@ -81,27 +82,11 @@ void transaction_put_command(struct buffer *out, const struct command *command,
     buffer_commit(out, size);
 }
 
-/* argv may be NULL. Errors as in transaction_decode. */
-static int get_command(struct byte_reader *r, const struct command **command,
-                       uint32_t *argc, struct bytes *argv)
-{
-    int rc = command_decode(r, command, argc);
-
-    if (rc != 0) {
-        return rc;
-    }
-    return (command_may_queue(*command) || transaction_encloses(*command)) &&
-                   command_decode_args(r, *command, *argc, argv)
-               ? 0
-               : ERR_CORRUPT;
-}
-
 uint32_t transaction_next(struct byte_reader *r, struct bytes *argv)
 {
     const struct command *command;
-    uint32_t argc;
 
-    return get_command(r, &command, &argc, argv) == 0 ? argc : 0;
+    return command_decode_next(r, &command, argv);
 }
 
 uint64_t transaction_size(const struct transaction *t)
@@ -137,7 +122,8 @@ static int decode_watches(struct byte_reader *r, struct transaction *out)
     return 0;
 }
 
-static int decode_commands(struct byte_reader *r, struct transaction *out)
+static int decode_commands(struct byte_reader *r, struct transaction *out,
+                           struct outline *outline)
 {
     uint64_t n = byte_get_varint(r);
 
@@ -149,12 +135,17 @@ static int decode_commands(struct byte_reader *r, struct transaction *out)
     for (uint64_t i = 0; i < n; i++) {
         const struct command *command;
         uint32_t argc;
-        int rc = get_command(r, &command, &argc, NULL);
+        int rc = command_decode(r, &command, &argc);
         if (rc != 0) {
             return rc;
         }
-        if (transaction_encloses(command) && !out->is_batch) {
+        if (transaction_encloses(command) ? !out->is_batch
+                                          : !command_may_queue(command)) {
             return ERR_CORRUPT;
+        }
+        rc = outline_read(outline, command, argc, r);
+        if (rc != 0) {
+            return rc;
         }
         out->argc_max = argc > out->argc_max ? argc : out->argc_max;
         out->flags |= command->flags;
@@ -164,14 +155,14 @@ static int decode_commands(struct byte_reader *r, struct transaction *out)
 }
 
 int transaction_decode(struct byte_reader *r, bool is_batch,
-                       struct transaction *out)
+                       struct transaction *out, struct outline *outline)
 {
     int rc;
 
     memset(out, 0, sizeof *out);
     out->is_batch = is_batch;
     rc = decode_watches(r, out);
-    return rc != 0 ? rc : decode_commands(r, out);
+    return rc != 0 ? rc : decode_commands(r, out, outline);
 }
 
 /* ---- running ---- */
@@ -269,10 +260,9 @@ static void prefetch(struct byte_reader commands, const struct command_env *env,
     struct bytes keys[STORE_PREFETCH_MAX];
     const struct command *c;
     unsigned n = 0;
-    uint32_t argc;
 
     for (unsigned i = 0;
-         i < STORE_PREFETCH_MAX && get_command(&commands, &c, &argc, argv) == 0;
+         i < STORE_PREFETCH_MAX && command_decode_next(&commands, &c, argv) > 0;
          i++) {
         if (c->first_key == 1) {
             keys[n++] = argv[1];
@@ -318,7 +308,8 @@ static void run_commands(const struct transaction *t, struct command_env *env,
         if (i % STORE_PREFETCH_MAX == 0) {
             prefetch(commands, env, argv);
         }
-        if (get_command(&commands, &command, &argc, argv) != 0) {
+        argc = command_decode_next(&commands, &command, argv);
+        if (argc == 0) {
             break;
         }
         if (env->is_unlogged && !env->may_pause &&

@@ -116,8 +116,9 @@ void scan_work_applied(struct core *s, const struct proposal *p)
     uint64_t work = machine_applied_env(s->machine)->n_work;
     struct lesson l = {.core = s, .db = p->db};
 
-    if (p->kind == PROPOSAL_COMMAND ||
-        (p->transaction.flags & SCANNING_FLAGS) != 0) {
+    if (p->kind != PROPOSAL_EFFECTS &&
+        ((p->outline.traits & OUTLINE_SCANS) != 0 ||
+         proposal_calls(p, COMMAND_READ))) {
         proposal_visit(p, learn, &l);
     }
     if (l.n_elements > 0) {

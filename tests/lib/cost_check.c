@@ -38,10 +38,9 @@ static struct decision *record(const struct proposal *p)
 __typeof__(bound_is_small) __real_bound_is_small, __wrap_bound_is_small;
 __typeof__(bound_may_exceed) __real_bound_may_exceed, __wrap_bound_may_exceed;
 
-bool __wrap_bound_is_small(const struct proposal *p, uint32_t size,
-                           struct command_growth *growth)
+bool __wrap_bound_is_small(const struct proposal *p, uint32_t size)
 {
-    return record(p)->is_small = __real_bound_is_small(p, size, growth);
+    return record(p)->is_small = __real_bound_is_small(p, size);
 }
 
 bool __wrap_bound_may_exceed(const struct proposal *p,

@@ -260,9 +260,11 @@ static void test_stream_only_growth_is_refused_above_memory_limit(void **state)
         p.argc = l.argc;
         p.argv = (struct bytes *)l.argv;
         payload = proposal_encode(&p, &size);
+        assert_int_equal(proposal_decode(payload, size, &p), 0);
         assert_int_equal(proposal_calls(&p, COMMAND_DENYOOM),
                          cases[i].is_refused);
         assert_int_equal(proposal_is_long(&p), cases[i].is_long);
+        proposal_clear(&p);
         block_unref(payload);
         line_clear(&l);
     }

@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "node/command/bound.h"
 #include "node/command/encoding.h"
 #include "node/command/transaction.h"
 #include "tests/lib/golden.h"
@@ -417,11 +418,90 @@ static void test_transaction_fatal_error_is_reported(void **state)
     buffer_append(&all, "\0\2", 2);
     buffer_append(&all, buffer_data(&f->commands), buffer_size(&f->commands));
     r = byte_reader(buffer_data(&all), buffer_size(&all));
-    assert_int_equal(transaction_decode(&r, false, &t), 0);
+    assert_int_equal(transaction_decode(&r, false, &t, &(struct outline){0}),
+                     0);
     f->env.error = ERR_NOMEM;
     transaction_run(&t, &f->env, argv, &f->reply);
     assert_int_equal(store_count(f->env.store), 0);
     buffer_close(&all);
+}
+
+/* ---- the outline ---- */
+
+/* Assert how the transaction is judged, and remove its commands. Returns its
+ * outline. */
+static struct outline judge(struct fixture *f, bool is_small, bool is_long)
+{
+    struct proposal p;
+    uint32_t size;
+    void *block = encode(f, &size);
+
+    assert_int_equal(proposal_decode(block, size, &p), 0);
+    assert_int_equal(bound_is_small(&p, size), is_small);
+    assert_int_equal(proposal_is_long(&p), is_long);
+    proposal_clear(&p);
+    block_unref(block);
+    buffer_clear(&f->commands);
+    f->t.n_commands = 0;
+    return p.outline;
+}
+
+static void test_transaction_is_short_only_with_plain_commands(void **state)
+{
+    static const char *const plain[] = {"SADD s a",   "LPUSH q a", "EXPIRE k 9",
+                                        "SET k v NX", "ZREM z a",  "DEL a b"};
+    static const char *const costly[] = {
+        "GET k",          "LRANGE q 0 -1",  "SET k v GET", "LPOP q",
+        "RPOPLPUSH a b",  "LREM q 0 a",     "APPEND k v",  "MOVE k 1",
+        "SETRANGE k 9 v", "COPY a b",       "PFADD h a",   "PUBLISH c m",
+        "FLUSHALL",       "SUNIONSTORE a b"};
+    struct fixture *f = *state;
+
+    for (size_t i = 0; i < sizeof plain / sizeof *plain; i++) {
+        add(f, plain[i]);
+    }
+    (void)judge(f, true, false);
+    for (size_t i = 0; i < sizeof costly / sizeof *costly; i++) {
+        add(f, "INCR n");
+        add(f, costly[i]);
+        add(f, "INCR n");
+        (void)judge(f, false, true);
+    }
+    watch(f, "n");
+    add(f, "INCR n");
+    (void)judge(f, true, true);
+}
+
+static void test_transaction_with_many_commands_is_not_short(void **state)
+{
+    static const unsigned counts[] = {16, 17, 128, 129};
+    struct fixture *f = *state;
+
+    for (size_t i = 0; i < sizeof counts / sizeof *counts; i++) {
+        for (unsigned n = 0; n < counts[i]; n++) {
+            add(f, "INCR n");
+        }
+        (void)judge(f, counts[i] <= 16, counts[i] > 128);
+    }
+}
+
+static void test_transaction_outline_depends_on_all_arguments(void **state)
+{
+    struct fixture *f = *state;
+    struct outline o;
+
+    add(f, "BITFIELD k GET u1 0 GET u1 0 GET u1 0 GET u1 0 GET u1 0 GET u1 0 "
+           "GET u1 0 GET u1 0 GET u1 0 GET u1 0 SET u1 8000 1");
+    add(f, "SADD s a b c");
+    add(f, "RPOPLPUSH a b");
+    o = judge(f, false, true);
+    assert_int_equal(o.growth.bytes, 1000);
+    assert_in_range(o.growth.n_elements, 3, 4);
+    assert_int_equal(o.n_moves, 1);
+    add(f, "XGROUP DESTROY s g");
+    assert_false(judge(f, false, true).flags & COMMAND_DENYOOM);
+    add(f, "XGROUP CREATE s g 0");
+    assert_true(judge(f, false, true).flags & COMMAND_DENYOOM);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -442,6 +522,9 @@ int main(void)
         TEST(test_transaction_replies_above_limit_are_rejected),
         TEST(test_transaction_watch_of_release_0_1_holds_only_in_old_entries),
         TEST(test_transaction_fatal_error_is_reported),
+        TEST(test_transaction_is_short_only_with_plain_commands),
+        TEST(test_transaction_with_many_commands_is_not_short),
+        TEST(test_transaction_outline_depends_on_all_arguments),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -7,6 +7,7 @@
 
 #include <cmocka.h>
 
+#include "node/command/stream.h"
 #include "tests/lib/harness.h"
 #include "tests/unit/node/leader/propose_line.h"
 
@@ -28,10 +29,11 @@ static int close_node(void **state)
     return fatal ? -1 : 0;
 }
 
-/* The lines end with NULL. */
+/* The lines end with NULL. The word LONG stands for too long a name. */
 static void propose_transaction(const char *const *lines)
 {
     struct proposal p = {.kind = PROPOSAL_TRANSACTION};
+    static const uint8_t name[STREAM_NAME_MAX + 1];
     struct buffer commands = {0};
     uint32_t size;
     void *block;
@@ -39,8 +41,15 @@ static void propose_transaction(const char *const *lines)
     for (; *lines != NULL; lines++) {
         struct line l;
         line_parse(&l, *lines);
+        struct bytes argv[8];
+        assert_true(l.argc <= 8);
+        for (uint32_t i = 0; i < l.argc; i++) {
+            argv[i] = bytes_is(l.argv[i], "LONG")
+                          ? (struct bytes){name, sizeof name}
+                          : l.argv[i];
+        }
         transaction_put_command(&commands, command_find(l.argv[0]), l.argc,
-                                l.argv);
+                                argv);
         p.transaction.n_commands++;
         line_clear(&l);
     }
@@ -113,6 +122,36 @@ static void test_check_next_script_sees_no_refused_write(void **state)
     assert_true(exists("0"));
 }
 
+static void test_check_short_transaction_counts_until_applied(void **state)
+{
+    (void)state;
+    PROPOSE("SADD s a b", "LPUSH q a");
+    assert_int_equal(s.leader->writes.n_in[WRITE_READY], 1);
+    assert_int_equal(s.leader->memory.growth.bytes, 3 * STORE_ELEMENT_BYTES);
+    harness_settle(&s);
+    assert_int_equal(s.leader->memory.growth.bytes, 0);
+    assert_true(exists("s") && exists("q"));
+}
+
+static void test_check_short_transaction_above_memory_is_tried(void **state)
+{
+    (void)state;
+    PROPOSE("RPUSH q a", "SETRANGE page 100000 x");
+    harness_settle(&s);
+    s.leader->options.memory_max = 100000;
+    PROPOSE("ZREM z a", "SADD s a");
+    assert_int_equal(s.leader->writes.n_in[WRITE_NEEDS_TRIAL], 1);
+}
+
+static void test_check_short_transaction_with_long_name_is_tried(void **state)
+{
+    (void)state;
+    PROPOSE("SET before 1", "XACK s g 1-1");
+    assert_int_equal(s.leader->writes.n_in[WRITE_READY], 1);
+    PROPOSE("SET before 1", "XACK s LONG 1-1");
+    assert_int_equal(s.leader->writes.n_in[WRITE_NEEDS_TRIAL], 1);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, lead, close_node)
@@ -121,6 +160,9 @@ int main(void)
         TEST(test_check_transaction_within_limits_is_logged_as_it_is),
         TEST(test_check_transaction_at_a_limit_has_no_effect),
         TEST(test_check_next_script_sees_no_refused_write),
+        TEST(test_check_short_transaction_counts_until_applied),
+        TEST(test_check_short_transaction_above_memory_is_tried),
+        TEST(test_check_short_transaction_with_long_name_is_tried),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

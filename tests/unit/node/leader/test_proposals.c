@@ -208,7 +208,13 @@ static void test_proposals_bitfield_grows_by_its_offset(void **state)
                              .code = COMMAND_CODE_BITFIELD,
                              .argc = 6,
                              .argv = argv};
+        uint32_t size;
+        void *payload = proposal_encode(&p, &size);
+
+        assert_int_equal(proposal_decode(payload, size, &p), 0);
         assert_int_equal(proposal_growth(&p).bytes, cases[i].growth);
+        proposal_clear(&p);
+        block_unref(payload);
     }
 }
 
