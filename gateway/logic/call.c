@@ -2,9 +2,9 @@
 #include "gateway/logic/call.h"
 
 #include <assert.h>
-#include <stdlib.h>
 #include <string.h>
 
+#include "gateway/logic/pool.h"
 #include "node/command/blocking.h"
 #include "node/command/category.h"
 #include "node/command/once.h"
@@ -41,6 +41,35 @@ static uint8_t *put_arg(uint8_t *at, struct bytes arg)
     return at;
 }
 
+static size_t encoded_size(struct bytes arg)
+{
+    return strlen("$\r\n\r\n") + n_digits(arg.size) + arg.size;
+}
+
+/* A plain call, whose arguments the caller fills. */
+static struct call *allocate(uint32_t argc, size_t size)
+{
+    static const struct call plain = {.holds_writes = true};
+    struct call *call = pool_alloc(sizeof *call + size);
+
+    if (call != NULL) {
+        *call = plain;
+        call->argc = argc;
+        call->size = size;
+    }
+    return call;
+}
+
+static struct call *copy_part(struct call_part part)
+{
+    struct call *call = allocate(part.argc, part.args.size);
+
+    if (call != NULL) {
+        memcpy(call->args, part.args.data, part.args.size);
+    }
+    return call;
+}
+
 struct call *call_new(uint32_t argc, const struct bytes *argv)
 {
     struct call *call;
@@ -48,13 +77,12 @@ struct call *call_new(uint32_t argc, const struct bytes *argv)
     uint8_t *at;
 
     for (uint32_t i = 0; i < argc; i++) {
-        size += strlen("$\r\n\r\n") + n_digits(argv[i].size) + argv[i].size;
+        size += encoded_size(argv[i]);
     }
-    call = malloc(sizeof *call + size);
+    call = allocate(argc, size);
     if (call == NULL) {
         return NULL;
     }
-    *call = (struct call){.holds_writes = true, .argc = argc, .size = size};
     at = call->args;
     for (uint32_t i = 0; i < argc; i++) {
         at = put_arg(at, argv[i]);
@@ -97,38 +125,117 @@ struct call *call_new_return(const struct undo_push *push)
     return call;
 }
 
-struct call *call_new_batch(const struct call *first, unsigned n)
+/* A call with the arguments of LINK_BATCH. */
+static struct call *join(const struct call_part *parts, unsigned n)
 {
-    uint8_t counts[sizeof(uint16_t) * LINK_BATCH_REQUESTS_MAX];
+    uint8_t counts[sizeof(uint16_t) * LINK_BATCH_REQUESTS_MAX], *at;
     struct byte_writer w = byte_writer(counts, sizeof counts);
-    const struct call *end = first;
-    struct call *head, *batch;
-    size_t size = 0;
+    const struct bytes first = {counts, n * sizeof(uint16_t)};
+    size_t size = encoded_size(first);
+    uint32_t argc = 1;
+    struct call *call;
 
-    for (unsigned i = 0; i < n; i++, end = call_after(end)) {
-        byte_put_u16(&w, (uint16_t)end->argc);
-        size += end->size;
+    assert(first.size <= sizeof counts);
+    for (unsigned i = 0; i < n; i++) {
+        byte_put_u16(&w, (uint16_t)parts[i].argc);
+        argc += parts[i].argc;
+        size += parts[i].args.size;
     }
-    head = call_new(1, &(struct bytes){counts, n * sizeof(uint16_t)});
-    batch = head != NULL ? realloc(head, call_memory(head) + size) : NULL;
-    if (batch == NULL) {
-        call_free(head);
+    call = allocate(argc, size);
+    if (call == NULL) {
         return NULL;
     }
-    for (const struct call *part = first; part != end;
-         part = call_after(part)) {
-        memcpy(batch->args + batch->size, part->args, part->size);
-        batch->size += part->size;
-        batch->argc += part->argc;
+    at = put_arg(call->args, first);
+    for (unsigned i = 0; i < n; i++) {
+        at = mempcpy(at, parts[i].args.data, parts[i].args.size);
     }
-    batch->role = CALL_BATCH;
-    batch->is_write = true;
+    return call;
+}
+
+struct call *call_new_batch(const struct call *first, unsigned n)
+{
+    struct call_part parts[LINK_BATCH_REQUESTS_MAX];
+    struct call *batch;
+
+    assert(n > 0 && n <= LINK_BATCH_REQUESTS_MAX);
+    for (unsigned i = 0; i < n; i++, first = call_after(first)) {
+        parts[i] = (struct call_part){first->argc, call_args(first)};
+    }
+    batch = join(parts, n);
+    if (batch != NULL) {
+        batch->role = CALL_BATCH;
+        batch->is_write = true;
+    }
     return batch;
+}
+
+static void copy_exec_class(struct call *call, const struct call *exec)
+{
+    call->command = exec->command;
+    call->role = CALL_EXEC;
+    call->is_write = exec->is_write;
+    call->holds_writes = exec->holds_writes;
+}
+
+struct call *call_new_folded(const struct call *exec,
+                             const struct call_part *parts, unsigned n)
+{
+    struct call *call = join(parts, n);
+
+    if (call != NULL) {
+        copy_exec_class(call, exec);
+        call->n_folded = (uint16_t)(n - 1);
+    }
+    return call;
+}
+
+bool call_unfold(const struct call *folded, struct list *out)
+{
+    struct bytes rest = call_args(folded), arg;
+    struct byte_reader counts;
+    struct call *call = NULL;
+
+    (void)call_next_arg(&rest, &arg);
+    counts = byte_reader(arg.data, arg.size);
+    for (unsigned i = 0; i <= folded->n_folded; i++) {
+        struct call_part part = {byte_get_u16(&counts), rest};
+        struct bytes name;
+
+        (void)call_next_arg(&rest, &name);
+        for (uint32_t k = 1; k < part.argc; k++) {
+            (void)call_next_arg(&rest, &arg);
+        }
+        part.args.size -= rest.size;
+        call = copy_part(part);
+        if (call == NULL) {
+            while (!list_is_empty(out)) {
+                call_free(LIST_ITEM(list_pop(out), struct call, link));
+            }
+            return false;
+        }
+        call->command = command_find(name);
+        call->role = i == 0 ? CALL_MULTI : CALL_QUEUED;
+        call->holds_writes = false;
+        list_append(out, &call->link);
+    }
+    copy_exec_class(call, folded);
+    return true;
+}
+
+struct call *call_new_trimmed(const struct call *queued)
+{
+    struct call *call = allocate(0, 0);
+
+    if (call != NULL) {
+        call->command = queued->command;
+        call->role = CALL_QUEUED;
+    }
+    return call;
 }
 
 struct call *call_copy(const struct call *call)
 {
-    struct call *copy = malloc(call_memory(call));
+    struct call *copy = pool_alloc(call_memory(call));
 
     if (copy != NULL) {
         memcpy(copy, call, call_memory(call));
@@ -168,8 +275,10 @@ struct call *call_copy_with(const struct call *call, const struct bytes *argv)
 
 void call_free(struct call *call)
 {
-    assert(call == NULL || call->stamp.sequence == 0);
-    free(call);
+    if (call != NULL) {
+        assert(call->stamp.sequence == 0);
+        pool_free(call, call_memory(call));
+    }
 }
 
 void call_hold_writes(struct call *call)
@@ -211,6 +320,19 @@ bool call_next_arg(struct bytes *rest, struct bytes *arg)
     *arg = (struct bytes){rest->data + at + 2, size};
     *rest = bytes_after(*rest, at + 2 + size + 2);
     return true;
+}
+
+struct bytes call_args_in(struct bytes request)
+{
+    size_t at = 1;
+
+    if (request.data[0] != '*') {
+        return (struct bytes){NULL, 0};
+    }
+    while (request.data[at] != '\r') {
+        at++;
+    }
+    return bytes_after(request, at + 2);
 }
 
 /* ---- classes ---- */
@@ -399,8 +521,27 @@ static bool sets_replies(struct call_context *x, uint32_t argc,
     return true;
 }
 
+bool call_classify_part(struct call_context *context, uint32_t argc,
+                        const struct bytes *argv, struct call *out)
+{
+    const struct command *c = command_find(argv[0]);
+
+    if (c == NULL || !command_arity_fits(c->arity, argc) ||
+        (c->code != COMMAND_CODE_MULTI && !context->is_in_multi) ||
+        context->is_muted || context->skips_reply) {
+        return false;
+    }
+    out->command = c;
+    out->role = CALL_PLAIN;
+    classify(context, out, argc, argv);
+    return out->role == CALL_QUEUED
+               ? command_may_queue(c) && !context->multi_holds &&
+                     !out->administers && out->undo_code == 0
+               : out->role == CALL_MULTI || out->role == CALL_EXEC;
+}
+
 struct call *call_classify(struct call_context *context, uint32_t argc,
-                           const struct bytes *argv)
+                           const struct bytes *argv, struct bytes args)
 {
     const struct command *c = command_find(argv[0]);
     uint16_t code = c != NULL ? c->code : 0;
@@ -418,7 +559,8 @@ struct call *call_classify(struct call_context *context, uint32_t argc,
                sets_replies(context, argc, argv)) {
         call = call_new_text(CALL_LOCAL, bytes_of("+OK\r\n"));
         is_skipped = context->skips_reply;
-    } else if ((call = call_new(argc, argv)) == NULL) {
+    } else if ((call = args.size > 0 ? copy_part((struct call_part){argc, args})
+                                     : call_new(argc, argv)) == NULL) {
         return NULL;
     } else if (c != NULL && command_arity_fits(c->arity, argc)) {
         call->command = c;

@@ -41,6 +41,7 @@ struct call {
     bool kills_script;
     bool drops_reply;
     uint16_t undo_code;  /* of a pop (node/command/undo.h); else 0 */
+    uint16_t n_folded;   /* of an EXEC: the earlier calls in it (fold.h) */
     uint32_t n_elements; /* that CALL_RETURN pushes; of an EXEC: its pops */
     uint32_t argc;
     struct queue_entry queued;
@@ -59,9 +60,20 @@ struct call_context {
     bool is_muted, skips_reply; /* by CLIENT REPLY */
 };
 
-/* The call for the next request of a client. Updates the context. */
+/* One request of a call that has several. */
+struct call_part {
+    uint32_t argc;
+    struct bytes args; /* borrowed */
+};
+
+/* The call for the next request of a client. Updates the context. args: the
+ * result of call_args_in for that request, or empty. */
 struct call *call_classify(struct call_context *context, uint32_t argc,
-                           const struct bytes *argv);
+                           const struct bytes *argv, struct bytes args);
+/* Set only the class of *out, as call_classify would. False: the request cannot
+ * be folded (fold.h), and the context is no longer valid. */
+bool call_classify_part(struct call_context *context, uint32_t argc,
+                        const struct bytes *argv, struct call *out);
 /* The same for a request that the gateway refuses unread. */
 struct call *call_refuse_next(struct call_context *context, const char *error);
 /* The context assumes that MULTI and RESET succeed. Correct it when all calls
@@ -76,6 +88,14 @@ struct call *call_new_refusal(const char *error, bool drops_reply);
 struct call *call_new_return(const struct undo_push *push);
 /* The CALL_BATCH for n calls from `first` on. */
 struct call *call_new_batch(const struct call *first, unsigned n);
+/* The folded call for the n parts of a transaction, with the class of EXEC. */
+struct call *call_new_folded(const struct call *exec,
+                             const struct call_part *parts, unsigned n);
+/* Append a waiting call for each part of a folded call to an empty list. False:
+ * out of memory; the list is empty. */
+bool call_unfold(const struct call *folded, struct list *out);
+/* A queued command without its arguments; see settings_trim. */
+struct call *call_new_trimmed(const struct call *queued);
 /* A waiting copy with no stamp and no stored reply. */
 struct call *call_copy(const struct call *call);
 /* The same for a queued command that is to run outside its transaction. */
@@ -98,6 +118,10 @@ bool call_runs_after_exec(const struct call *call);
 /* Take the next argument from `rest`, which begins as call_args. False: no
  * argument is left. */
 bool call_next_arg(struct bytes *rest, struct bytes *arg);
+
+/* The bulk strings of a request that resp_parse has accepted. Empty if the
+ * request is inline. */
+struct bytes call_args_in(struct bytes request);
 
 static inline struct bytes call_args(const struct call *call)
 {

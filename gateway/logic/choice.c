@@ -343,7 +343,7 @@ uint64_t choice_deadline_ms(const struct gateway *g)
                               now_ms - ms +
                                   (ms < PROBE_MS ? PROBE_MS : SILENCE_MAX_MS));
     }
-    for (const struct node *n = g->nodes; n < g->nodes + GATEWAY_NODES_MAX;
+    for (const struct node *n = g->nodes; n < g->nodes + g->nodes_total.n_used;
          n++) {
         if (n->address[0] != '\0') {
             until_ms = number_min(until_ms, n->state == NODE_DOWN

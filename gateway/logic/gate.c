@@ -126,9 +126,9 @@ static struct call *log_in(struct caller *c, struct call_context *context,
             login[1] = user;
             login[2] = password;
         }
-        return call_classify(context, n_sent, sent);
+        return call_classify(context, n_sent, sent, bytes_of(""));
     } else if (c->gate.is_open) {
-        return call_classify(context, argc, argv);
+        return call_classify(context, argc, argv, bytes_of(""));
     } else {
         resp_error(reply,
                    "NOAUTH HELLO must be called with the client already "
@@ -155,7 +155,8 @@ static struct call *refuse(struct caller *c, struct call_context *context,
 }
 
 struct call *gate_classify(struct caller *c, struct call_context *context,
-                           uint32_t argc, const struct bytes *argv)
+                           uint32_t argc, const struct bytes *argv,
+                           struct bytes args)
 {
     const struct command *command =
         c->gateway->options.passwords != NULL ? command_find(argv[0]) : NULL;
@@ -169,7 +170,7 @@ struct call *gate_classify(struct caller *c, struct call_context *context,
         }
     } else if (!gate_is_closed(c) || code == COMMAND_CODE_QUIT) {
         c->gate.is_open &= code != COMMAND_CODE_RESET || argc > 1;
-        return redirect_classify(c, context, argc, argv);
+        return redirect_classify(c, context, argc, argv, args);
     } else if (command_check_form(argc, argv, &reply) != NULL) {
         if (code == COMMAND_CODE_RESET) {
             resp_simple(&reply, "RESET");

@@ -34,7 +34,8 @@ struct gate_log {
 bool gate_is_closed(const struct caller *c);
 /* Like call_classify, but applies the password first. */
 struct call *gate_classify(struct caller *c, struct call_context *context,
-                           uint32_t argc, const struct bytes *argv);
+                           uint32_t argc, const struct bytes *argv,
+                           struct bytes args);
 /* Whether the call must wait for the reply to a login or RESET before it. */
 bool gate_holds(const struct caller *c, const struct call *call);
 /* Whether this reply to the first call leaves the client without a login, so

@@ -42,7 +42,7 @@ void gateway_free(struct gateway *g)
 static void flush_links(struct gateway *g)
 {
     lease_flush(g);
-    for (struct node *node = g->nodes; node < g->nodes + GATEWAY_NODES_MAX;
+    for (struct node *node = g->nodes; node < g->nodes + g->nodes_total.n_used;
          node++) {
         if (node->frames.out.failed) {
             choice_drop(g, node, "out of memory");

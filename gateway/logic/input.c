@@ -4,6 +4,7 @@
 #include <assert.h>
 #include <stdio.h>
 
+#include "gateway/logic/fold.h"
 #include "gateway/logic/state.h"
 
 void input_init(struct caller *c)
@@ -40,7 +41,7 @@ static void add_call(struct caller *c, struct call *call, uint64_t now_ms)
     if (call->role == CALL_FINAL) {
         ending_drain(c);
     }
-    c->gateway->stats.n_requests++;
+    c->gateway->stats.n_requests += 1 + call->n_folded;
 }
 
 static void add_refusal(struct caller *c, const char *error)
@@ -53,6 +54,24 @@ static bool is_refused_save(const struct caller *c, struct bytes name)
 {
     return c->gateway->options.refuses_save && !gate_is_closed(c) &&
            (command_is(name, "SAVE") || command_is(name, "BGSAVE"));
+}
+
+/* False: the data are not one transaction that can be folded now. */
+static bool take_folded(struct caller *c, struct bytes data, uint64_t now_ms)
+{
+    struct call *call =
+        fold_may_be_transaction(data) && list_is_empty(&c->queue.calls) &&
+                buffer_size(&c->input.buffer) == 0 &&
+                ending_takes_requests(c) && !c->input.parser.is_discarding &&
+                fold_is_possible(c)
+            ? fold_parse(&c->input.parser, &c->input.context, data)
+            : NULL;
+
+    if (call != NULL) {
+        add_call(c, call, now_ms);
+        c->gateway->stats.n_folded++;
+    }
+    return call != NULL;
 }
 
 /* Returns the number of bytes consumed. */
@@ -68,6 +87,10 @@ static size_t take_requests(struct caller *c, struct bytes data)
 
     limits.request_max = g->choice.request_max > 0 ? g->choice.request_max
                                                    : g->options.memory_max;
+    c->input.parser.limits = limits;
+    if (take_folded(c, data, now_ms)) {
+        done = data.size;
+    }
     while (done < data.size && is_serving(c)) {
         enum resp_status status;
 
@@ -87,7 +110,10 @@ static size_t take_requests(struct caller *c, struct bytes data)
                 add_refusal(c, "ERR a gateway writes no RDB file; use "
                                "'concordctl backup' or 'concordctl export'");
             } else if (argc > 0) {
-                add_call(c, gate_classify(c, &c->input.context, argc, argv),
+                add_call(c,
+                         gate_classify(c, &c->input.context, argc, argv,
+                                       call_args_in((struct bytes){
+                                           data.data + done, used})),
                          now_ms);
             }
             done += used;

@@ -176,6 +176,28 @@ void queue_rewrite(struct caller *c, struct call *call)
     replace(c, old, call);
 }
 
+void queue_unfold(struct caller *c, struct list *parts)
+{
+    struct call *old = caller_first(c), *last = NULL;
+    struct call *exec = LIST_ITEM(parts->last, struct call, link);
+    const struct queue_entry entry = old->queued;
+
+    assert(entry.state != CALL_SENT);
+    list_remove(parts, &exec->link);
+    exec->queued = entry;
+    if (old->stamp.sequence != 0) {
+        slots_move(c->gateway, old, exec);
+    }
+    replace(c, old, exec);
+    while (!list_is_empty(parts)) {
+        struct call *part = LIST_ITEM(list_pop(parts), struct call, link);
+
+        part->queued.was_sent = entry.was_sent;
+        queue_insert(c, last, part, entry.waiting_ms);
+        last = part;
+    }
+}
+
 void queue_add_part(struct caller *c, struct call *part)
 {
     list_append(&c->queue.batched, &part->link);

@@ -67,6 +67,9 @@ bool queue_refuse(struct caller *c, struct call *old, const char *error);
 void queue_reserve(struct caller *c, struct call *call, uint64_t bytes);
 /* Replace the first call, which is sent, by a result of call_copy_with. */
 void queue_rewrite(struct caller *c, struct call *call);
+/* Replace the first call by the result of call_unfold. The last new call gets
+ * its state and slot. */
+void queue_unfold(struct caller *c, struct list *parts);
 void queue_add_part(struct caller *c, struct call *part);
 /* Replace the first call, a CALL_BATCH, by its parts. Returns their number. */
 unsigned queue_split_batch(struct caller *c);

@@ -14,7 +14,9 @@ static void replied(struct caller *c, struct bytes reply, struct buffer *owner)
     struct gateway *g = c->gateway;
     const struct call *call = caller_first(c);
 
-    if (call->stamp.sequence != 0 && lease_note_reply(g, call, reply)) {
+    if (call->stamp.sequence != 0 &&
+        lease_note_reply(
+            g, call, bytes_after(reply, resp_skip(reply, call->n_folded)))) {
         attachment_detach(c, false); /* repeat this call and all later ones */
         return;
     }

@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "gateway/logic/answer.h"
+#include "gateway/logic/fold.h"
 #include "gateway/logic/locals.h"
 #include "gateway/logic/state.h"
 
@@ -112,6 +113,7 @@ void recovery_resolve(struct caller *c)
         return;
     }
     assert(c->queue.n_sent == 0);
+    (void)fold_undo(c);
     LIST_FOR_EACH (struct call, call, &c->queue.calls, link) {
         n++;
         if (call->queued.state == CALL_IN_DOUBT &&
@@ -186,6 +188,16 @@ static bool lacks_session(const struct caller *c, const struct call *call)
            caller_is_attached(c) && buffer_size(&l->refusal) > 0;
 }
 
+/* Prepare a folded call for its failure. If it may have run, only its EXEC
+ * must fail: an error of a queued command would invite a retry. */
+static void unfold_failing(struct caller *c)
+{
+    for (unsigned n = fold_undo(c);
+         n > 0 && c->queue.n_in_doubt > 0 && !caller_has_ended(c); n--) {
+        answer_without_repeating(c);
+    }
+}
+
 void recovery_answer(struct caller *c)
 {
     const struct call *call;
@@ -200,6 +212,10 @@ void recovery_answer(struct caller *c)
         if (call_is_local(call)) {
             (void)call_next_arg(&rest, &reply);
             answer_first(c, reply);
+        } else if (call->n_folded > 0 &&
+                   (ending_fails_unsent(c) || ending_may_be_retry(c, call) ||
+                    lacks_session(c, call) || is_overdue(c))) {
+            unfold_failing(c);
         } else if (call->queued.state == CALL_IN_DOUBT &&
                    call->is_unrepeatable) {
             fail_unsent(c, "the node failed before it replied");

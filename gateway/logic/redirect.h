@@ -52,7 +52,8 @@ bool redirect_ask_id(struct caller *c, struct node *node);
 void redirect_note_id(struct caller *c, struct bytes reply);
 /* call_classify, with '@' before a known id. */
 struct call *redirect_classify(struct caller *c, struct call_context *context,
-                               uint32_t argc, const struct bytes *argv);
+                               uint32_t argc, const struct bytes *argv,
+                               struct bytes args);
 /* Record the ids in the reply to a call. Returns the reply for the client,
  * which may be in `space`; the caller closes that buffer. */
 struct bytes redirect_note_reply(struct caller *c, const struct call *call,

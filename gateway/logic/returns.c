@@ -6,6 +6,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "gateway/logic/pool.h"
 #include "gateway/logic/state.h"
 
 /* A pop whose reply has not left completely. */
@@ -156,11 +157,11 @@ void returns_note(struct caller *c, const struct call *call, struct bytes reply)
                  : is_pop(call)
                      ? undo_count(call->command, call->undo_code, reply)
                      : 0;
-    struct taken *t = n > 0 ? malloc(sizeof *t) : NULL;
-    struct call *pop = t != NULL ? call_copy(call) : NULL;
+    struct call *pop = n > 0 ? call_copy(call) : NULL;
+    struct taken *t = pop != NULL ? pool_alloc(sizeof *t) : NULL;
 
-    if (pop == NULL) {
-        free(t);
+    if (t == NULL) {
+        call_free(pop);
         return;
     }
     *t = (struct taken){.pop = pop,
@@ -185,7 +186,7 @@ static struct taken *free_taken(struct caller *c, struct taken *t)
     list_remove(&c->returns.taken, &t->link);
     c->returns.bytes -= sizeof *t + call_memory(t->pop);
     call_free(t->pop);
-    free(t);
+    pool_free(t, sizeof *t);
     return next;
 }
 

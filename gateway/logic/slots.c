@@ -58,10 +58,8 @@ void slots_move(struct gateway *g, struct call *from, struct call *to)
 {
     assert(from->stamp.sequence != 0 &&
            g->slots.calls[from->stamp.slot] == from);
-    to->stamp.session = from->stamp.session;
-    to->stamp.sequence = from->stamp.sequence;
-    to->stamp.slot = from->stamp.slot;
-    from->stamp.sequence = 0;
+    to->stamp = from->stamp;
+    from->stamp = (struct slots_claim){0};
     g->slots.calls[to->stamp.slot] = to;
 }
 

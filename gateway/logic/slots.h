@@ -49,7 +49,7 @@ struct slots_claim {
 bool slots_take(struct gateway *g, struct call *call, bool is_pipelined);
 /* Free the slot of a call, if it has one, and the reply from that slot. */
 void slots_release(struct gateway *g, struct call *call);
-/* Give the slot of a call to its copy. */
+/* Give the slot of a call, and the reply from that slot, to its copy. */
 void slots_move(struct gateway *g, struct call *from, struct call *to);
 /* Keep the reply of a LINK_STORED, if it is that of a call in doubt. */
 void slots_store(struct gateway *g, const struct link_head *head,

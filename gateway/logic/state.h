@@ -78,6 +78,7 @@ struct gateway {
     struct pieces_link pieces;
     struct lease lease; /* the gateway's session in the cluster */
     struct node nodes[GATEWAY_NODES_MAX];
+    struct nodes_total nodes_total;
     struct slots slots; /* where that session stores replies */
 };
 

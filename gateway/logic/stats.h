@@ -15,6 +15,7 @@ struct gateway_stats {
     uint64_t n_closed; /* clients that the gateway or a node has closed */
     uint64_t n_memory_refusals;
     uint64_t n_batches;
+    uint64_t n_folded; /* transactions that became one call */
     /* Elements that were popped for a client which did not get them: those
      * pushed back, and those lost. A pop whose result stays unknown counts as
      * one lost element. */

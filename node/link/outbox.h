@@ -22,6 +22,8 @@ struct outbox {
     uint64_t n_pieces, n_unconfirmed, n_remaining;
     struct buffer messages; /* published, and not in the output yet */
     bool is_holding;        /* `messages` also has the beginning of a reply */
+    unsigned n_joined;      /* replies that the next LINK_REPLY still lacks */
+    struct buffer joined;   /* those that it has */
 };
 
 /* Both pointers are retained. */
@@ -34,6 +36,8 @@ void outbox_frame(struct outbox *o, enum link_down_kind kind);
 /* The same as LINK_MESSAGES, if there is such output, like the lines of
  * MONITOR. */
 void outbox_frame_rest(struct outbox *o);
+/* Let the next n replies share one frame. False: earlier ones still wait. */
+bool outbox_join(struct outbox *o, unsigned n);
 /* Make one frame of `messages`, unless they are held: the beginning of a reply
  * waits there for its end. */
 void outbox_frame_messages(struct outbox *o);

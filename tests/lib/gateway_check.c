@@ -32,7 +32,8 @@ static void check_counts(const struct caller *c)
     uint64_t n_nonblocking = 0;
 
     LIST_FOR_EACH (struct call, call, &q->calls, link) {
-        assert(call == first || call->role != CALL_BATCH);
+        assert(call == first ||
+               (call->role != CALL_BATCH && call->n_folded == 0));
         sum.bytes += call_memory(call);
         sum.pubsub_bytes += call->changes_subscriptions ? call_memory(call) : 0;
         sum.reserved += call->queued.reserved;

@@ -214,6 +214,7 @@
     X(gateway_recovered) \
     X(gateway_unknown) \
     X(gateway_batch) \
+    X(gateway_folded) \
     X(gateway_cache_hit) \
     X(gateway_large_reply) \
     X(gateway_watch_kept) \

@@ -120,6 +120,7 @@ static void end_process(struct sim_gateway *g)
     sim_cover_counts[SIM_COVER_gateway_recovered] += stats.n_recovered;
     sim_cover_counts[SIM_COVER_gateway_unknown] += stats.n_unknown;
     sim_cover_counts[SIM_COVER_gateway_batch] += stats.n_batches;
+    sim_cover_counts[SIM_COVER_gateway_folded] += stats.n_folded;
     sim_cover_counts[SIM_COVER_gateway_returned] += stats.n_elements_returned;
     if (stats.n_elements_lost > 0 && !g->may_lose_session &&
         (g->lone_fault != SIM_LONE_NONE || g->sim->faults.n_refusing == 0)) {

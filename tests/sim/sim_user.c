@@ -148,16 +148,21 @@ static void time_out_soon(struct sim_gateway *g, int64_t id)
     }
 }
 
+/* Send the next step, or at times a complete transaction. */
 static void send_step(struct sim_user *u)
 {
-    struct sim_user_step *step = &u->steps[u->n_sent++];
+    bool is_complete = u->steps[u->n_sent].kind == STEP_MULTI && !one_in(u, 4);
+    struct sim_user_step *step;
     struct buffer request = {0};
 
-    sim_user_encode(u, step, &request);
+    do {
+        step = &u->steps[u->n_sent++];
+        sim_user_encode(u, step, &request);
+        step->sent = u->active = sim_user_now(u);
+    } while (is_complete && step->kind < STEP_EXEC);
     if (step->kind == STEP_KILL && one_in(u, 2)) {
         time_out_soon(u->owner, step->number);
     }
-    step->sent = u->active = sim_user_now(u);
     caller_input(u->caller, buffer_bytes(&request));
     buffer_close(&request);
 }
@@ -214,7 +219,7 @@ static void act(struct sim_user *u)
         send_step(u);
         if (u->n_sent == u->n_steps) {
             await_replies(u);
-        } else if (one_in(u, 6)) {
+        } else if (one_in(u, u->steps[u->n_sent].kind == STEP_MULTI ? 2 : 6)) {
             break;
         }
     }

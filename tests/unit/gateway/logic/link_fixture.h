@@ -14,6 +14,8 @@
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
+#define FOLDED "folded" /* for take_requests: counts LINK_TRANSACTION */
+
 enum { FOLLOWS = LINK_READY | LINK_TRUSTED, LEADS = FOLLOWS | LINK_LEADS };
 
 static struct buffer received;         /* by the gateway, from all nodes */
@@ -128,6 +130,7 @@ static inline unsigned take_frames(struct buffer *frames, const char *command,
                          RESP_REQUEST);
         kind = link_decode_up(argv[0].data).kind;
         n += kind == LINK_REQUEST && bytes_is(argv[1], command);
+        n += kind == LINK_TRANSACTION && strcmp(command, FOLDED) == 0;
         if (kind == LINK_PIECE_UP) {
             buffer_append(joined, argv[1].data, argv[1].size);
             taken.number = argv[1].size;

@@ -248,6 +248,101 @@ static void test_link_high_slot_far_above_the_limit_is_rejected(void **state)
     expect_write(n, LINK_KEPT_SLOTS - 1, "INCR n", ":2");
 }
 
+/* ---- a transaction in one frame ---- */
+
+#define SMALL_TRANSACTION "\"\\x01\\x00\\x02\\x00\\x01\\x00\" MULTI INCR n EXEC"
+
+static void put_transaction(struct node *n, uint16_t slot, const char *words)
+{
+    put(n->a,
+        (struct link_head){.kind = LINK_TRANSACTION,
+                           .client = CLIENT,
+                           .slot = slot,
+                           .number = ++last_sequence},
+        words);
+}
+
+static void expect_transaction(struct node *n, const char *want)
+{
+    put_transaction(n, 0, SMALL_TRANSACTION);
+    confirm_all(n);
+    expect_frame(n->a, LINK_REPLY, want);
+}
+
+static void test_link_transaction_gets_one_reply(void **state)
+{
+    struct node *n = open_link(open_leader(state));
+
+    buffer_clear(session_output(n->a->session));
+    put_transaction(n, 0, SMALL_TRANSACTION);
+    put_request(n, "PING");
+    expect(n->a, "");
+    settle(n);
+    expect_frame(n->a, LINK_REPLY, OK QUEUED "*1\r\n:1\r\n");
+    expect_frame(n->a, LINK_REPLY, "+PONG");
+    expect_slot_0(n, "*1\r\n:1\r\n");
+    golden_check(__FILE__, "link_up-v1-transaction", buffer_data(&sent),
+                 buffer_size(&sent));
+}
+
+static void test_link_transaction_checks_its_watches(void **state)
+{
+    struct node *n = open_link(open_leader(state));
+
+    put_kind(n, LINK_REQUEST, 0, "WATCH n");
+    expect_frame(n->a, LINK_REPLY, OK);
+    run(n->b, "SET n 5", OK);
+    expect_transaction(n, OK QUEUED BROKEN);
+    expect_transaction(n, OK QUEUED "*1\r\n:6\r\n");
+}
+
+static void test_link_transaction_without_a_right_is_rejected(void **state)
+{
+    struct node *n = open_link(open_leader(state));
+
+    run(n->b, "ACL SETUSER app on >abc ~* +@all", OK);
+    put_kind(n, LINK_REQUEST, 0, "AUTH app abc");
+    expect_frame(n->a, LINK_REPLY, OK);
+    expect_transaction(n, OK QUEUED "*1\r\n:1\r\n");
+    run(n->b, "ACL SETUSER app -incr", OK);
+    expect_transaction(n, OK "-NOPERM");
+    run(n->b, "ACL SETUSER app +incr -multi", OK);
+    expect_transaction(n, "-NOPERM");
+    run(n->b, "GET n", "$1\r\n1\r\n");
+}
+
+static void test_link_transaction_waits_during_a_pause(void **state)
+{
+    struct node *n = open_link(open_leader(state));
+
+    run(n->b, "CLIENT PAUSE 100 WRITE", OK);
+    buffer_clear(session_output(n->a->session));
+    put_transaction(n, 0, SMALL_TRANSACTION);
+    settle(n);
+    expect(n->a, "");
+    pass(n, 101);
+    confirm_all(n);
+    expect_frame(n->a, LINK_REPLY, OK QUEUED "*1\r\n:1\r\n");
+}
+
+static void test_link_exec_far_above_the_limit_ends_its_multi(void **state)
+{
+    struct node *n = open_link(open_leader(state));
+
+    fill_slots(n, 1000, LINK_KEPT_EXCESS * (LINK_KEPT_BYTES_MIN / MIB));
+    put_transaction(n, LINK_KEPT_SLOTS, SMALL_TRANSACTION);
+    expect_frame(n->a, LINK_REPLY, OK QUEUED "-OOM ");
+    expect_write(n, 0, "INCR n", ":1");
+}
+
+static void test_link_malformed_transaction_ends_the_link(void **state)
+{
+    struct node *n = open_link(open_leader(state));
+
+    put_transaction(n, 0, "\"\\x01\\x00\\x00\\x00\" MULTI");
+    assert_true(session_failed(n->a->session));
+}
+
 /* ---- the format ---- */
 
 /* A full disk refuses the session of a gateway, which then attaches its client
@@ -505,6 +600,12 @@ int main(void)
         TEST(test_link_long_replay_ends_the_loop_iteration),
         TEST(test_link_new_leader_of_many_gateways_warns_followers),
         TEST(test_link_golden_frames_are_answered),
+        TEST(test_link_transaction_gets_one_reply),
+        TEST(test_link_transaction_checks_its_watches),
+        TEST(test_link_transaction_without_a_right_is_rejected),
+        TEST(test_link_transaction_waits_during_a_pause),
+        TEST(test_link_exec_far_above_the_limit_ends_its_multi),
+        TEST(test_link_malformed_transaction_ends_the_link),
     };
     int n_failed = cmocka_run_group_tests(tests, NULL, NULL);
 
