@@ -9,7 +9,7 @@
  * The undo deletes the current item of each saved key and inserts the saved
  * item. These are ordinary changes, so they also restore indexes, hashes and
  * the epochs in the tree. If both items of a key have the same expiry, the
- * saved one only takes the slot of the other.
+ * saved one only takes the slot of the other (store_put_back).
  *
  * A copy of a large string (value.h) would cost its size. So a trial changes
  * the value in place, unless anything but the saved item shares it, and keeps
@@ -186,12 +186,13 @@ static int undo_item(struct store *s, struct store_db *db,
     if (has_elements) {
         rc = elements_delete_item(s, db, key);
     } else {
+        struct tree_position position;
         struct store_item **slot =
-            lookup_find(s, (unsigned)(db - s->dbs), key, saved->epoch);
+            tree_locate(&db->tree, key, saved->epoch, &position);
 
         if (slot != NULL && has_existed && !returns_last &&
             store_item_expire_ms(*slot) == store_item_expire_ms(saved)) {
-            return store_put_back(s, db, slot, saved);
+            return store_put_back(s, db, position, *slot, saved);
         }
         rc = slot != NULL ? store_take(s, db, *slot) : 0;
     }

@@ -541,6 +541,27 @@ static void test_store_view_random_changes_match_the_model(void **state)
     }
 }
 
+/* The leaves split while all their items are those of the trial. */
+static void test_store_view_shows_items_that_a_trial_has_replaced(void **state)
+{
+    struct store *s = store_of("abc");
+    struct store_view *v = open_view(s);
+
+    (void)state;
+    store_trial_begin(s);
+    set(s, "a", "2");
+    set(s, "b", "2");
+    set(s, "c", "2");
+    for (unsigned i = 0; i < 4 * TREE_WIDTH; i++) {
+        const char key[] = {(char)('a' + i % 3), (char)('0' + i / 3), '\0'};
+
+        set(s, key, "2");
+    }
+    assert_int_equal(store_trial_undo(s), 0);
+    assert_next(v, 4, "a=1 b=1 c=1 .");
+    close_all(s, v);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -558,6 +579,7 @@ int main(void)
         cmocka_unit_test(
             test_store_view_of_replaced_items_takes_several_slices),
         cmocka_unit_test(test_store_view_joined_leaves_show_old_items),
+        cmocka_unit_test(test_store_view_shows_items_that_a_trial_has_replaced),
         cmocka_unit_test(test_store_view_random_changes_match_the_model),
     };
 
