@@ -57,6 +57,13 @@ static void find_rows(enum saved_kind kind)
     }
 }
 
+/* The spread of a run at the scale of a lower value. Otherwise a slow run that
+ * varies by its own size would not differ from any fast one. */
+static double spread_at(const struct saved_measure *m, double lower)
+{
+    return m->value > lower ? m->spread * lower / m->value : m->spread;
+}
+
 /* Write a value and its difference from that of the first run; returns out. */
 static const char *cell_at(size_t row, size_t run, char out[CELL_MAX])
 {
@@ -72,7 +79,9 @@ static const char *cell_at(size_t row, size_t run, char out[CELL_MAX])
     if (run == 0 || first == NULL || m->kind == SAVED_COUNT) {
         return out;
     }
-    if (fabs(m->value - first->value) <= fmax(m->spread, first->spread)) {
+    double lower = fmin(m->value, first->value);
+    if (fabs(m->value - first->value) <=
+        fmax(spread_at(m, lower), spread_at(first, lower))) {
         (void)snprintf(out + n, CELL_MAX - n, " (noise)");
     } else if (first->value > 0) {
         double ratio = m->value / first->value;

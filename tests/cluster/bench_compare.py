@@ -75,6 +75,12 @@ class Compare(unittest.TestCase):
                          ['26.5', '46.5 (noise)', '1046.5 (39.5x?)', '1046.5 (39.5x)'])
         self.assertIn('The reports record the same settings', self.text)
 
+    def test_slow_run_that_varies_by_its_own_size_is_no_noise(self):
+        self.report['spread_of_seconds'] = {'per_second': 20, 'p50_ms': 1000, 'p99_ms': 1}
+        self.report['all'].update(p50_ms=889)
+        self.assertRegex(self.compare(OLD, self.save('slow'))['median latency, ms'][1],
+                         r'^889.00 \([\d.]+x\)$')
+
     def test_losses_and_options_of_nodes_are_listed(self):
         verdict = self.report['verdict'].replace('lost   0', 'lost   7')
         self.report.update(valid=False, verdict=verdict)
