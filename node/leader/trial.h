@@ -32,8 +32,8 @@ struct leader;
 
 enum { TRIAL_RESULTS_MAX = 16 }; /* trials whose entries are not applied */
 
-/* The hash of the whole store that the trial of a request has reached. Applying
- * the logged effects of the request must give the same hash. */
+/* The store_data_hash that the trial of a request has reached. Applying the
+ * logged effects of the request must give the same hash. */
 struct trial_result {
     uint64_t term, origin, request_id;
     struct checksum128 hash;
