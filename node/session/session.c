@@ -135,6 +135,14 @@ void session_mark_dirty(struct session *session)
     }
 }
 
+void session_delay_output(struct session *session)
+{
+    if (session->dirty && !session->failed && !session->stranded) {
+        session->dirty = false;
+        list_remove(&session->core->sessions.dirty, &session->dirty_link);
+    }
+}
+
 void session_output_added(struct session *session)
 {
     if (session->output.failed) {

@@ -142,6 +142,8 @@ void session_await_store(struct core *s);
  * the only moment at which those reads can run. */
 void session_store_returned(struct core *s);
 void session_mark_dirty(struct session *session);
+/* Let the output that was just added wait for the next reply. */
+void session_delay_output(struct session *session);
 /* Report that bytes were added to the output. */
 void session_output_added(struct session *session);
 

@@ -144,6 +144,42 @@ static void test_transaction_that_writes_is_one_entry(void **state)
     expect(n->a, "*3\r\n+OK\r\n$1\r\nv\r\n:1\r\n");
 }
 
+/* The commands arrive at once. Returns whether output is reported before the
+ * reply to EXEC. */
+static bool has_early_output(struct node *n, const char *before,
+                             const char *command)
+{
+    bool is_early;
+
+    n->a->n_output = 0;
+    service_hold(n->service);
+    if (before != NULL) {
+        submit(n->a, before);
+    }
+    submit(n->a, "MULTI");
+    submit(n->a, command);
+    submit(n->a, "EXEC");
+    service_release(n->service);
+    is_early = n->a->n_output > 0;
+    settle(n);
+    assert_true(n->a->n_output > 0);
+    return is_early;
+}
+
+static void test_transaction_sent_at_once_is_answered_at_once(void **state)
+{
+    struct node *n = open_leader(state);
+
+    assert_false(has_early_output(n, NULL, "INCR n"));
+    expect(n->a, OK QUEUED "*1\r\n:1\r\n");
+    run(n->a, "WATCH n", OK);
+    assert_false(has_early_output(n, NULL, "INCR n"));
+    expect(n->a, OK QUEUED "*1\r\n:2\r\n");
+    assert_true(has_early_output(n, "PING", "INCR n"));
+    expect(n->a, "+PONG\r\n" OK QUEUED "*1\r\n:3\r\n");
+    assert_true(has_early_output(n, NULL, "INCR"));
+}
+
 static void test_transaction_that_reads_is_one_read(void **state)
 {
     struct node *n = open_leader(state);
@@ -480,6 +516,7 @@ int main(void)
         TEST(test_transaction_with_locals_delays_later_writes),
         TEST(test_transaction_slow_local_ends_the_loop_iteration),
         TEST(test_transaction_that_writes_is_one_entry),
+        TEST(test_transaction_sent_at_once_is_answered_at_once),
         TEST(test_transaction_that_reads_is_one_read),
         TEST(test_transaction_random_key_is_the_same_on_each_node),
         TEST(test_transaction_reset_drops_queue_and_watches),
