@@ -184,7 +184,9 @@ void queue_unfold(struct caller *c, struct list *parts)
 
     assert(entry.state != CALL_SENT);
     list_remove(parts, &exec->link);
-    exec->queued = entry;
+    exec->queued.state = entry.state;
+    exec->queued.was_sent = entry.was_sent;
+    exec->queued.waiting_ms = entry.waiting_ms;
     if (old->stamp.sequence != 0) {
         slots_move(c->gateway, old, exec);
     }

@@ -58,8 +58,12 @@ void slots_move(struct gateway *g, struct call *from, struct call *to)
 {
     assert(from->stamp.sequence != 0 &&
            g->slots.calls[from->stamp.slot] == from);
-    to->stamp = from->stamp;
-    from->stamp = (struct slots_claim){0};
+    to->stamp.session = from->stamp.session;
+    to->stamp.sequence = from->stamp.sequence;
+    to->stamp.slot = from->stamp.slot;
+    to->stamp.has_undeclared_keys = from->stamp.has_undeclared_keys;
+    to->stamp.stored = slots_take_stored(from);
+    from->stamp.sequence = 0;
     g->slots.calls[to->stamp.slot] = to;
 }
 
