@@ -32,11 +32,12 @@ struct leader;
 
 enum { TRIAL_RESULTS_MAX = 16 }; /* trials whose entries are not applied */
 
-/* The store_data_hash that the trial of a request has reached. Applying the
+/* The state hash that the trial of a request has reached. Applying the
  * logged effects of the request must give the same hash. */
 struct trial_result {
     uint64_t term, origin, request_id;
     struct checksum128 hash;
+    bool omits_tokens; /* see trial.unkept_ms */
 };
 
 struct trial {
@@ -58,6 +59,10 @@ struct trial {
     int error; /* an error after which the node must exit */
     /* The replicated clock after the requests that have run so far. */
     uint64_t clock_ms;
+    /* A trial does not store the replies for gateways, so the map of
+     * tokens is inexact after the first such request. This is the clock of that
+     * request; UINT64_MAX: there was none. */
+    uint64_t unkept_ms;
     /* The time limit of the running request, as the running time of the trial
      * without its pauses. */
     uint64_t end_us;

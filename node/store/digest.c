@@ -105,22 +105,27 @@ static struct store_digest digest_of(const struct store *s)
     return d;
 }
 
-struct checksum128 store_hash(const struct store *s)
+/* omitted: a map; STORE_MAPS: none. */
+static struct checksum128 hash_without(const struct store *s, unsigned omitted)
 {
     struct checksum128 hash = {0, 0};
 
     for (unsigned i = 0; i < STORE_ELEMENTS; i++) {
-        add_map(&hash, i, s->dbs[i].hash);
+        if (i != omitted) {
+            add_map(&hash, i, s->dbs[i].hash);
+        }
     }
     return hash;
 }
 
+struct checksum128 store_hash(const struct store *s)
+{
+    return hash_without(s, STORE_MAPS);
+}
+
 struct checksum128 store_data_hash(const struct store *s)
 {
-    struct store_digest d = digest_of(s);
-
-    d.dbs[STORE_TOKENS] = (struct checksum128){0, 0};
-    return store_digest_hash(&d);
+    return hash_without(s, STORE_TOKENS);
 }
 
 int store_check_hash(struct store *s, struct checksum128 recorded)

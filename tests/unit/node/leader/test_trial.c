@@ -3,6 +3,7 @@
 #include "tests/lib/harness.h"
 #include "tests/unit/node/leader/propose_line.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #define INCREMENT "EVAL \"return redis.call('incr', 'n')\" 0"
@@ -387,6 +388,82 @@ static void test_trial_write_before_a_result_is_not_recalled(void **state)
     assert_n("11");
 }
 
+/* ---- the replies for gateways ---- */
+
+enum { SESSION = 7 };
+
+static int lead_alone(void **state)
+{
+    (void)state;
+    harness_open(&s, 1, 1);
+    harness_settle(&s);
+    return 0;
+}
+
+static void propose_encoded(struct proposal p)
+{
+    uint32_t size;
+    void *block = proposal_encode(&p, &size);
+
+    assert_int_equal(leader_propose(s.leader, replica_term(s.r), block, size),
+                     0);
+    block_unref(block);
+}
+
+/* leader_events.recorded */
+static void pass_time(void *ctx, uint64_t request_id, struct bytes result)
+{
+    (void)ctx;
+    (void)request_id;
+    (void)result;
+    s.now_ms += 4;
+    s.clock_ms += 4;
+}
+
+/* The session ends during the trial. The sweep then deletes the session and its
+ * reply, but would delete the key `late` if that reply were missing. */
+static void test_trial_ends_before_a_sweep_of_unstored_replies(void **state)
+{
+    struct bytes argv[] = {bytes_of("EVAL"),
+                           bytes_of("return redis.call('incr', 'n')"),
+                           bytes_of("0")};
+    struct proposal p = {
+        .kind = PROPOSAL_SESSION,
+        .level = LEVEL_MAX,
+        .origin = 1,
+        .request_id = 1000,
+        .stamp = {.session = SESSION, .sequence = 1, .epoch = 1},
+        .change.kind = STAMP_OPEN};
+    struct stamp_session session = {0};
+    char line[64];
+
+    (void)state;
+    propose_encoded(p);
+    harness_settle(&s);
+    assert_true(stamp_next_session(machine_store(s.r->machine), &session));
+    (void)snprintf(line, sizeof line, "SET late v PXAT %llu",
+                   (unsigned long long)session.expire_ms + 1);
+    propose(line);
+    harness_settle(&s);
+    s.now_ms += session.expire_ms - 2 - s.clock_ms;
+    s.clock_ms = session.expire_ms - 2;
+    s.leader->events.recorded = pass_time;
+    p.kind = PROPOSAL_COMMAND;
+    p.request_id++;
+    p.needs_trial = true;
+    p.code = COMMAND_CODE_EVAL;
+    p.argc = 3;
+    p.argv = argv;
+    propose_encoded(p);
+    propose_encoded((struct proposal){.kind = PROPOSAL_SWEEP, .sweep_max = 2});
+    propose(INCREMENT);
+    harness_settle(&s);
+    harness_advance(&s, 10);
+    assert_false(s.fatal);
+    assert_n("2");
+    assert_false(stamp_any(machine_store(s.r->machine)));
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, lead, close_node)
 
 int main(void)
@@ -413,6 +490,9 @@ int main(void)
         TEST(test_trial_killed_script_has_no_effect),
         TEST(test_trial_only_requests_that_wait_are_recalled),
         TEST(test_trial_write_before_a_result_is_not_recalled),
+        cmocka_unit_test_setup_teardown(
+            test_trial_ends_before_a_sweep_of_unstored_replies, lead_alone,
+            close_node),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
