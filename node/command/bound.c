@@ -438,6 +438,9 @@ bool bound_narrow(const struct proposal *p, bound_key_cb *cb, void *ctx,
 static bool is_small_command(const struct proposal *p)
 {
     const struct outline *o = &p->outline;
+    /* A pop serves only one of its keys. */
+    bool is_short_pop =
+        (o->flags & COMMAND_TAKES) != 0 && (o->traits & OUTLINE_IS_LARGE) == 0;
     struct command_effects e;
 
     if (o->growth.bytes + o->growth.n_copies > 0 ||
@@ -449,7 +452,7 @@ static bool is_small_command(const struct proposal *p)
     }
     e = command_effects(command_by_code(p->code), p->argc, p->argv);
     return e.reply == COMMAND_REPLY_ELEMENTS && e.n_elements == 1 &&
-           e.keys.n == 1;
+           (e.keys.n == 1 || is_short_pop);
 }
 
 /* Many such commands together could reach a limit. A name in a stream that is

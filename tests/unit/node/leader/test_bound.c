@@ -483,6 +483,34 @@ static bool needs_trial(const char *call, enum form form)
     return s.leader->writes.n_in[WRITE_NEEDS_TRIAL] > before;
 }
 
+static void test_bound_pop_of_one_element_is_small(void **state)
+{
+    static const struct {
+        const char *call;
+        bool is_small;
+    } cases[] = {{"BRPOP a b 0", true},
+                 {"ZMPOP 2 a b MIN", true},
+                 {"LMPOP 2 a b LEFT COUNT 2", false},
+                 {"BRPOP [#] 0", false},
+                 {"XREADGROUP GROUP g c COUNT 1 STREAMS a b > >", false}};
+
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        uint16_t code = expand(cases[i].call, PLAIN)->code;
+        struct proposal p = {.kind = PROPOSAL_COMMAND,
+                             .code = code,
+                             .argc = n_words,
+                             .argv = words};
+        uint32_t size;
+        void *block = proposal_encode(&p, &size);
+
+        assert_int_equal(proposal_decode(block, size, &p), 0);
+        assert_int_equal(bound_is_small(&p, size), cases[i].is_small);
+        proposal_clear(&p);
+        block_unref(block);
+    }
+}
+
 static void prepare_backlog(void)
 {
     s.leader->options.request_bytes_max = MIB;
@@ -617,6 +645,7 @@ int main(void)
         TEST(test_bound_repeated_key_above_a_limit_is_rejected),
         TEST(test_bound_entries_of_an_earlier_leader_cause_a_trial),
         TEST(test_bound_ordinary_writes_need_no_trial),
+        TEST(test_bound_pop_of_one_element_is_small),
         TEST(test_bound_unrelated_large_key_causes_no_trial),
         TEST(test_bound_key_of_an_unapplied_write_may_be_large),
         TEST(test_bound_keys_of_another_database_may_be_large),
