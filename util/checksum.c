@@ -6,6 +6,7 @@
 
 #include <xxhash.h>
 
+#include "util/checksum32.h"
 #include "util/err.h"
 
 enum { MAGIC_SIZE = 8, CHECKSUM_SIZE = 8 };
@@ -127,4 +128,44 @@ void checksum_stream_free(struct checksum_stream *s)
         XXH3_freeState(s->state);
         free(s);
     }
+}
+
+/* ---- checksum32.h: a stream is the library's state ---- */
+
+uint32_t checksum32(const void *data, size_t size)
+{
+    return XXH32(data, size, 0);
+}
+
+struct checksum32_stream *checksum32_stream_new(void)
+{
+    struct checksum32_stream *s = (void *)XXH32_createState();
+
+    if (s != NULL) {
+        checksum32_stream_clear(s);
+    }
+    return s;
+}
+
+void checksum32_stream_add(struct checksum32_stream *s, const void *data,
+                           size_t size)
+{
+    if (size > 0) { /* data may be NULL if size is 0 */
+        (void)XXH32_update((void *)s, data, size);
+    }
+}
+
+uint32_t checksum32_stream_get(const struct checksum32_stream *s)
+{
+    return XXH32_digest((const void *)s);
+}
+
+void checksum32_stream_clear(struct checksum32_stream *s)
+{
+    (void)XXH32_reset((void *)s, 0);
+}
+
+void checksum32_stream_free(struct checksum32_stream *s)
+{
+    (void)XXH32_freeState((void *)s);
 }

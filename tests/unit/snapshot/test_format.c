@@ -201,6 +201,82 @@ test_format_content_checksum_is_ignored_only_on_request(void **state)
     snapshot_decoder_free(d);
 }
 
+static int collect(void *ctx, const void *data, size_t size)
+{
+    struct byte_writer *w = ctx;
+    byte_put(w, data, size);
+    return 0;
+}
+
+/* Decode a frame whose last `tail` bytes arrive one by one. */
+static int feed_with_tail(struct bytes frame, size_t tail,
+                          struct byte_writer raw)
+{
+    struct snapshot_decoder *d = NULL;
+    int rv;
+
+    assert_int_equal(snapshot_decoder_new(&d), 0);
+    snapshot_decoder_begin(d);
+    rv = snapshot_decoder_feed(d, (struct bytes){frame.data, frame.size - tail},
+                               &raw);
+    for (size_t at = frame.size - tail; rv == 0 && at < frame.size; at++) {
+        rv = snapshot_decoder_feed(d, (struct bytes){frame.data + at, 1}, &raw);
+    }
+    assert_true(rv != 0 || snapshot_decoder_is_done(d));
+    snapshot_decoder_free(d);
+    return rv;
+}
+
+static void test_format_content_checksum_is_that_of_lz4(void **state)
+{
+    static const size_t sizes[] = {0, 7, 100000, 700001};
+    static uint8_t raw[700001], back[sizeof raw], frame[2 * sizeof raw];
+
+    (void)state;
+    for (size_t i = 0; i < sizeof raw; i++) {
+        raw[i] = (uint8_t)(i * i >> 9);
+    }
+    for (const size_t *size = sizes; size < sizes + 4; size++) {
+        LZ4F_preferences_t p = {
+            .frameInfo = {.blockSizeID = LZ4F_max256KB,
+                          .blockMode = LZ4F_blockIndependent,
+                          .contentChecksumFlag = LZ4F_contentChecksumEnabled,
+                          .contentSize = *size}};
+        struct bytes parts[] = {{raw, *size / 3},
+                                {raw + *size / 3, *size - *size / 3}};
+        struct byte_writer w = byte_writer(frame, sizeof frame);
+        struct snapshot_buffer stored = {0};
+        size_t n = LZ4F_compressFrame(frame, sizeof frame, raw, *size, &p),
+               n_raw = *size;
+        LZ4F_dctx *lz4;
+
+        assert_int_equal(snapshot_block_bound(*size),
+                         LZ4F_compressFrameBound(*size, &p));
+        assert_int_equal(snapshot_block_compress(raw, *size, &stored), 0);
+        assert_int_equal(stored.size, n);
+        assert_memory_equal(stored.data, frame, n);
+        snapshot_buffer_free(&stored);
+
+        assert_int_equal(snapshot_block_stream(parts, 2, collect, &w), 0);
+        n = (size_t)(w.at - frame);
+        assert_int_equal(LZ4F_createDecompressionContext(&lz4, LZ4F_VERSION),
+                         0);
+        assert_int_equal(LZ4F_decompress(lz4, back, &n_raw, frame, &n, NULL),
+                         0);
+        assert_ptr_equal(frame + n, w.at);
+        LZ4F_freeDecompressionContext(lz4);
+        for (size_t tail = 0; tail < 6; tail++) {
+            w = byte_writer(back, *size);
+            assert_int_equal(feed_with_tail((struct bytes){frame, n}, tail, w),
+                             0);
+            frame[n - 1 - tail % 4] ^= 1;
+            assert_int_equal(feed_with_tail((struct bytes){frame, n}, tail, w),
+                             ERR_CORRUPT);
+            frame[n - 1 - tail % 4] ^= 1;
+        }
+    }
+}
+
 static void test_format_names_contain_range_and_content(void **state)
 {
     struct snapshot_file f;
@@ -308,6 +384,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_format_truncated_record_is_rejected),
         cmocka_unit_test(test_format_key_order_is_rank_then_bytes),
         cmocka_unit_test(test_format_block_round_trip_at_every_size),
+        cmocka_unit_test(test_format_content_checksum_is_that_of_lz4),
         cmocka_unit_test(test_format_names_contain_range_and_content),
         cmocka_unit_test(
             test_format_content_checksum_is_ignored_only_on_request),
