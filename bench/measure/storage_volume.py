@@ -1,7 +1,10 @@
 """The topic `volume` of storage.py: each server has a disk with the limits of a cloud volume.
 
 A volume is ext4 on a loop device in memory. The blkio controller of cgroup v1 limits the writes to
-it. The volumes of ConcordKV take up to 15 GiB of /dev/shm together."""
+it. The volumes of ConcordKV take up to 15 GiB of /dev/shm together.
+
+The device has no write cache. Otherwise the controller would count each flush of that cache as a
+second write, except those that the journal of ext4 issues for a file that grows, such as an AOF."""
 import argparse
 import contextlib
 import functools
@@ -40,14 +43,15 @@ def volume(mb_s: int, folder: Path) -> Iterator[None]:
         image.truncate(VOLUME_BYTES)
         common.run('mkfs.ext4', '-q', '-E', 'lazy_itable_init=0,lazy_journal_init=0', image.name)
         common.run('mount', '-o', 'loop,discard', image.name, folder)
-    try:
-        device = folder.stat().st_dev
+    with contextlib.ExitStack() as stack:
+        stack.callback(common.run, 'umount', '--lazy', folder)
+        device = f'{os.major(folder.stat().st_dev)}:{os.minor(folder.stat().st_dev)}'
+        cache = Path('/sys/dev/block', device, 'queue/write_cache')
+        stack.callback(cache.write_text, cache.read_text())
+        cache.write_text('write through')
         for unit, limit in ('bps', mb_s * 10**6), ('iops', IOPS):
-            (GROUP / f'blkio.throttle.write_{unit}_device').write_text(
-                f'{os.major(device)}:{os.minor(device)} {limit}')
+            (GROUP / f'blkio.throttle.write_{unit}_device').write_text(f'{device} {limit}')
         yield
-    finally:
-        common.run('umount', '--lazy', folder)
 
 
 def sample(args: argparse.Namespace, mb_s: int, title: str, entrance: Node,
@@ -106,8 +110,8 @@ def text(r: Results) -> str:
     lengths = sorted({r.values(row, 'seconds')[0] for row in rows(r)})
     return f'''\
 Each node and Redis has its own disk, which the kernel limits to {IOPS:,} writes a second and to the
-speed in the table. The clients overwrite random keys with job records, through a gateway.
-Each server is measured once.
+speed in the table. It has no write cache. The clients overwrite random keys with job records,
+through a gateway. Each server is measured once.
 
 *Bulk writes* come from eight clients with pipelines of 32. In the *steady load*, each of 100
 clients sends 16 writes at once, and then pauses for about 50 ms.
