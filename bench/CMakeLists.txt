@@ -6,6 +6,8 @@ add_executable(delay drivers/delay.c drivers/packet_queue.c)
 add_executable(bad_link drivers/bad_link.c drivers/packet_queue.c)
 add_executable(starve drivers/starve.c)
 add_executable(no_work drivers/no_work.c)
+add_library(slow_clock SHARED drivers/slow_clock.c)
+target_link_libraries(slow_clock PRIVATE ${CMAKE_DL_LIBS})
 add_executable(redis_rates drivers/redis_rates.c)
 target_link_libraries(redis_rates PRIVATE util PkgConfig::HIREDIS)
 

@@ -4,6 +4,7 @@
   loopback  requests and jobs per second, beside one Redis with `appendfsync always`
   peers     rates and latencies beside stores with as many synced copies: etcd, Valkey, Redis
   breadth   the processor time of every command and verb, beside the same Redis; see --only
+  cost      the instructions of typical requests, beside the same Redis; see --units
   failover  the longest wait and the failed requests at each kind of fault
   sick      the rate while the leader is slow or loses packets, beside etcd and Sentinel
   zones     latency in three zones, beside Redis, Redis with replicas, and etcd; a lost zone
@@ -38,6 +39,7 @@ Needs root, Go, `scripts/install-deps bench check` and `scripts/build`.
 So do `peer-faults` and `choices`, which ignore --before. Together they take about 25 minutes;
 with --rounds 2 --row-seconds 15, about 15.
 `breadth` also runs only if it is named. It takes about 5 minutes; with --before, twice as long.
+So does `cost`, which takes about a minute for each unit.
 The other settings together take about 26 minutes; with --before, 38.
 """
 import argparse
@@ -54,6 +56,7 @@ from pathlib import Path
 import breadth
 import choices
 import common
+import cost
 import failover
 import fleet
 import loopback
@@ -68,8 +71,8 @@ from results import BEFORE, NOW, Results, table
 # Each has prepare, measure, tables and summary.
 SETTINGS = {'loopback': loopback, 'peers': peers, 'failover': failover, 'sick': sick,
             'zones': zones, 'fleet': fleet, 'storage': storage, 'peer-faults': peer_faults,
-            'choices': choices, 'overload': overload, 'breadth': breadth}
-ONLY_IF_NAMED = ('storage', 'peer-faults', 'choices', 'breadth')
+            'choices': choices, 'overload': overload, 'breadth': breadth, 'cost': cost}
+ONLY_IF_NAMED = ('storage', 'peer-faults', 'choices', 'breadth', 'cost')
 REPLACED_IN_PARTS = ('sick', 'storage', 'peer-faults')
 NOT_ON_PAGE = ('failover', 'fleet')
 IN_README = ('peers', 'peer-faults')
@@ -87,7 +90,7 @@ README = common.ROOT / 'README.md'
 
 def parse() -> argparse.Namespace:
     parser = common.parts_parser(
-        __doc__, 'all settings but storage, peer-faults, choices and breadth',
+        __doc__, 'all settings but storage, peer-faults, choices, breadth and cost',
         ('rounds', 3, 'loopback, peers, zones, storage and choices: turns of each server'),
         ('turn-ms', 1800, 'peers and choices: the time of a turn; a short one harms a slow store'),
         ('times', 3, 'failover and peer-faults: faults of each kind'),
@@ -120,6 +123,9 @@ def parse() -> argparse.Namespace:
         help="breadth: families or cases, such as zsets, zsets/zunion or '*/restore' (default all)")
     add('--nodes', type=int, choices=(1, 3), default=1,
         help='breadth: with 3, the leader is counted and an election fails its row (default 1)')
+    add('--units', nargs='+', choices=cost.UNITS, default=(cost.INSTRUCTIONS,),
+        help='cost: instructions, or processor time in 3 turns for each of --rounds; one table '
+             'each (default instructions)')
     add('--before', type=Path, metavar='DIR',
         help='programs of an earlier build, which take turns too: `before → now`')
     add('--dir', type=Path, default=tempfile.gettempdir(), help='for the data (default $TMPDIR)')
