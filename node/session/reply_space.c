@@ -17,11 +17,10 @@ bool reply_space_may_wake(const struct core *s)
                                      list_is_empty(&s->sessions.active));
 }
 
-uint64_t reply_space_estimate(struct core *s, unsigned db, struct bytes key,
+uint64_t reply_space_estimate(struct core *s, struct machine_estimate all,
                               uint64_t n)
 {
     enum { FRAME_BYTES = 64 }; /* around an element */
-    struct machine_estimate all = machine_estimate(s->machine, db, key);
     uint64_t bytes = n * all.element_bytes_max;
 
     bytes = (bytes < all.bytes ? bytes : all.bytes) + n * FRAME_BYTES;

@@ -25,6 +25,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "node/machine/machine.h"
 #include "util/byte.h"
 
 enum {
@@ -61,7 +62,7 @@ struct reply_space {
  * false until those replies are delivered. */
 bool reply_space_may_wake(const struct core *s);
 /* Estimate the maximum size of a reply with n elements of a key. */
-uint64_t reply_space_estimate(struct core *s, unsigned db, struct bytes key,
+uint64_t reply_space_estimate(struct core *s, struct machine_estimate all,
                               uint64_t n);
 /* Whether a reply of about this size may be made now. */
 bool reply_space_admits(struct core *s, uint64_t bytes);

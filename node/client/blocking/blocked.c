@@ -7,6 +7,7 @@
 #include "node/resp/resp.h"
 #include "node/session/long_read.h"
 #include "node/session/reply.h"
+#include "util/number.h"
 
 /* The state of the session's first request, if that is an unanswered blocking
  * command; else NULL. */
@@ -61,6 +62,97 @@ static bool attempt_at_once(struct blocked *b)
         return true;
     }
     return false;
+}
+
+static bool has_rivals(const struct blocked *b)
+{
+    const struct request *r = b->request;
+
+    for (uint32_t i = 0; i < b->call.n_keys; i++) {
+        if ((waiters_of(r->core)->n > 0 &&
+             waiter_find_key(waiters_of(r->core), r->db, b->call.keys[i])) ||
+            turn_peers(r->core, r->db, &b->call.keys[i]) != 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool repeats(const struct request *next, const struct request *r)
+{
+    bool is_equal = next != NULL && next->command == r->command &&
+                    next->argc == r->argc && next->trial == NULL &&
+                    next->user == NULL && !next->drops_reply &&
+                    next->state == REQUEST_WAITING;
+
+    for (uint32_t i = 1; is_equal && i < r->argc; i++) {
+        is_equal = bytes_compare(next->argv[i], r->argv[i]) == 0;
+    }
+    return is_equal;
+}
+
+/* How many equal pops of a pipeline share the attempt of b, at most n_max. Once
+ * one of them finds nothing, so do the others, which then begin in their turn.
+ * A change of rights or the memory limit would judge each alone. */
+static uint32_t count_pops(const struct blocked *b, uint64_t n_max,
+                           uint64_t element_bytes)
+{
+    enum { BYTES_MAX = 64 * 1024 }; /* of the commands, and of the elements */
+    const struct request *r = b->request, *last = r;
+    struct oom_memory memory;
+    uint32_t n = 1;
+
+    if (request_after(r) == NULL || b->call.undo_code == 0 ||
+        b->call.count != 1 || r->user != NULL || r->drops_reply ||
+        r->session->tracking != NULL) {
+        return 1;
+    }
+    memory = leader_memory(r->core->leader);
+    n_max = number_min(
+        n_max, BYTES_MAX / number_max(element_bytes,
+                                      request_args_size(r->argc, r->argv)));
+    for (;
+         n < n_max && !oom_is_near(&memory) && repeats(request_after(last), r);
+         n++) {
+        last = request_after(last);
+    }
+    return n;
+}
+
+/* Send the command as an attempt without joining a queue. Returns false unless
+ * its keys have no waiter on any node, and an element that nobody claims. */
+static bool pop_unqueued(struct blocked *b)
+{
+    struct request *r = b->request;
+    struct core *s = r->core;
+    /* The other such attempts may all take from the same key. */
+    uint64_t n_claimed = s->clients->blocked.n_unqueued_elements, n, bytes;
+    struct machine_estimate found = {0};
+    const struct bytes *key = NULL;
+    uint32_t n_pops;
+
+    if ((b->call.kind != BLOCKING_LIST && b->call.kind != BLOCKING_ZSET) ||
+        r->trial != NULL || blocked_has_many_keys(&b->call) ||
+        !forward_has_ids(s) || has_rivals(b)) {
+        return false;
+    }
+    for (uint32_t i = 0; i < b->call.n_keys && found.n_elements == 0; i++) {
+        key = &b->call.keys[i];
+        found = machine_estimate(s->machine, r->db, *key);
+    }
+    n = number_excess(number_min(found.n_elements, BLOCKED_CLAIMS_MAX),
+                      n_claimed);
+    if (n == 0) {
+        return false;
+    }
+    n_pops = count_pops(b, n, found.element_bytes_max);
+    bytes = reply_space_estimate(
+        s, found, number_min(found.n_elements, b->call.count) * n_pops);
+    if (!reply_space_admits(s, bytes)) {
+        return false;
+    }
+    blocked_send_unqueued(b, key, n_pops, bytes);
+    return true;
 }
 
 /* Send the client's gateway this XREAD with each "$" replaced by the stream id
@@ -185,9 +277,12 @@ static void begin(struct request *r)
     }
     request_time(r);
     b = blocked_new(r, &call);
-    if (b != NULL && call.kind == BLOCKING_READ) {
+    if (b == NULL || pop_unqueued(b) || !blocked_join_queues(b)) {
+        return;
+    }
+    if (call.kind == BLOCKING_READ) {
         request_await_read_barrier(r);
-    } else if (b != NULL && !attempt_at_once(b)) {
+    } else if (!attempt_at_once(b)) {
         turn_announce(r->core, &b->turn);
         request_await_read_barrier(r);
     }

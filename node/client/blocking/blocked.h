@@ -11,6 +11,11 @@
  * instead. On the leader, an attempt can directly follow a push that is not
  * committed yet (blocked_early.h).
  *
+ * A client that finds elements, and no waiter for its keys, joins no queue. All
+ * such clients join theirs, oldest first, as soon as one of their attempts
+ * fails or another client joins a queue. So each has the place of its arrival.
+ * Equal pops that follow in its pipeline share the attempt of such a client.
+ *
  * No wake-up is lost. If a key has elements, and its queue has a waiter without
  * an attempt, then one of these holds, and each leads to the queue being
  * served:

@@ -32,6 +32,10 @@ struct blocked_clients {
     struct table by_token; /* the waiters with ONCE */
     /* Waiters for whose ONCE token another try may have stored a reply. */
     struct list answered;
+    /* The clients of blocked_send_unqueued, oldest first, and the most elements
+     * that their attempts take together. */
+    struct list unqueued;
+    uint64_t n_unqueued_elements;
     /* Waiters whose last attempt got -OOM, ordered by retry_ms. */
     struct list refused;
     /* The keys of all calls with blocked_has_many_keys. */
@@ -49,17 +53,23 @@ struct blocked_clients {
 struct blocked {
     struct request *request;
     struct blocking_call call;
-    struct waiter *waiter;   /* NULL: it has left its queues */
+    struct waiter *waiter;   /* NULL: it is in no queue */
     struct attempt *attempt; /* or NULL */
     uint64_t reserved;       /* reply space reserved for that attempt */
-    bool is_early;           /* that attempt; see blocked_early.h */
+    uint32_t n_pops; /* in it: this command, and equal ones that follow */
+    bool is_early;   /* that attempt; see blocked_early.h */
     /* The last write of this node before the client became idle. */
     uint64_t earlier_id;
     struct turn turn;
     struct table_link token_link;   /* while has_token */
     struct list_link answered_link; /* while is_answered */
     struct list_link refused_link;  /* while retry_ms is not 0 */
+    struct list_link unqueued_link; /* while found_key is set */
+    /* The key of blocked_send_unqueued; NULL once its
+     * attempt has ended, or the client is in its queues. */
+    const struct bytes *found_key;
     bool has_token, is_answered;
+    bool has_left;
     bool was_refused;  /* the refusal of this command has been counted */
     uint64_t retry_ms; /* no attempt before this time; 0: not refused */
     uint64_t due_ms;   /* of core_real_ms; 0: no timeout */
@@ -72,10 +82,17 @@ struct blocked {
     enum { BLOCKED_END_NONE, BLOCKED_END_NULL, BLOCKED_END_ERROR } end;
 };
 
-/* Allocate the state of the blocking command r, and add it to the queues of its
- * keys. Returns NULL after answering r with an error. */
+/* Allocate the state of the blocking command r. Returns NULL after answering r
+ * with an error. */
 struct blocked *blocked_new(struct request *r,
                             const struct blocking_call *call);
+/* Send the command n_pops times in one attempt, for the elements of this key of
+ * the call, without joining a queue. `bytes`: as for blocked_send_attempt. */
+void blocked_send_unqueued(struct blocked *b, const struct bytes *key,
+                           uint32_t n_pops, uint64_t bytes);
+/* Add b to the queues of its keys, after all clients of blocked_send_unqueued.
+ * Returns false after answering its request with an error. */
+bool blocked_join_queues(struct blocked *b);
 /* Let the request wait in REQUEST_BLOCKED, and start its timeout. */
 void blocked_start_waiting(struct blocked *b);
 /* Remove r from its queues and free its state; the handler's `release`. */
@@ -110,8 +127,9 @@ bool blocked_may_claim(const struct waiter_queue *q, uint64_t n_elements);
  * nodes have taken theirs. */
 bool blocked_has_turn(struct blocked *b, const struct waiter_queue *q,
                       uint64_t n_elements);
-/* Send an attempt for b, and claim elements of q for it. `bytes` is the
- * estimated size of the reply, which is reserved until the attempt ends. */
+/* Send an attempt for b, and claim elements of q for it, unless q is NULL.
+ * `bytes` is the estimated size of the reply, which is reserved until the
+ * attempt ends. */
 void blocked_send_attempt(struct blocked *b, struct waiter_queue *q,
                           uint64_t bytes, uint32_t argc,
                           const struct bytes *argv);

@@ -74,9 +74,10 @@ struct turn_index {
     uint64_t n_served, n_relayed[PEERS_MAX];
 };
 
-/* Give a new waiter its ticket. w is retained until turn_leave. */
-void turn_init(struct core *s, struct turn *t, const struct waiter *w,
-               uint64_t count);
+/* Give a new client its ticket. */
+void turn_init(struct core *s, struct turn *t, uint64_t count);
+/* w is retained until turn_leave. */
+void turn_set_waiter(struct turn *t, const struct waiter *w);
 /* Tell the peers that this waiter is waiting, unless they were already told. */
 void turn_announce(struct core *s, struct turn *t);
 /* Undo turn_announce. The waiter keeps its ticket. */

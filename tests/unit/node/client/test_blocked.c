@@ -11,11 +11,6 @@
 #define ENTRY(id) "*2\r\n$3\r\n" id "\r\n*2\r\n$1\r\nf\r\n$1\r\nv\r\n"
 #define READ(key, id) "*1\r\n*2\r\n$1\r\n" key "\r\n*1\r\n" ENTRY(id)
 
-/* Lines that arrive in one read, so that no early attempt is between them. */
-#define together(c, ...)                                                       \
-    (service_hold((c)->node->service), pipeline(c, __VA_ARGS__),               \
-     service_release((c)->node->service))
-
 /* The command begins to wait. */
 static void block(struct client *c, const char *line)
 {
@@ -380,6 +375,213 @@ static void test_blocked_serving_continues_after_the_budget(void **state)
     pass(n, 0);
     expect(n->b, READ("s", "1-0"));
     hang_up(&c);
+}
+
+/* ---- pops that find an element ---- */
+
+static size_t n_queued(const struct node *n)
+{
+    size_t count = 0;
+
+    LIST_FOR_EACH (struct session, at, &service_core(n->service)->sessions.all,
+                   link) {
+        count += blocked_is_waiting(at) &&
+                 ((struct blocked *)session_first(at)->ctx)->waiter != NULL;
+    }
+    return count;
+}
+
+static void test_blocked_pop_without_rival_joins_no_queue(void **state)
+{
+    struct node *n = open_leader(state);
+    struct client c;
+
+    connect_client(n, &c);
+    block(&c, "BLPOP other 0");
+    run(n->b, "RPUSH l x y", ":2\r\n");
+    run(n->b, "WATCH l", OK);
+    submit(n->a, "BLPOP k l 0");
+    assert_int_equal(n_queued(n), 1);
+    settle(n);
+    expect(n->a, POPPED("l", "x"));
+    multi(n->b, "SET k v");
+    run(n->b, "EXEC", BROKEN);
+    hang_up(&c);
+    assert_false(n->replica.listening);
+}
+
+static void test_blocked_pops_that_lose_a_race_keep_their_order(void **state)
+{
+    for (int is_early = 0; is_early < 2; is_early++) {
+        struct node *n = open_leader(state);
+        struct client c, d;
+
+        connect_client(n, &c);
+        connect_client(n, &d);
+        run(&d, "RPUSH l x y", ":2\r\n");
+        submit(&d, "DEL l");
+        submit(n->a, "BLPOP l 0");
+        submit(n->b, "BLPOP k l l 0");
+        assert_int_equal(n_queued(n), 0);
+        apply(n, is_early ? 0 : 2);
+        submit(&c, "BLPOP l 0");
+        assert_int_equal(n_queued(n), 3);
+        settle(n);
+        assert_int_equal(n->replica.n_entries, 4);
+        run(&d, "RPUSH l 1 2 3", ":1\r\n:3\r\n");
+        expect(n->a, POPPED("l", "1"));
+        expect(n->b, POPPED("l", "2"));
+        expect(&c, POPPED("l", "3"));
+        hang_up(&c);
+        hang_up(&d);
+    }
+}
+
+static void test_blocked_pop_that_loses_a_race_times_out(void **state)
+{
+    struct node *n = open_leader(state);
+
+    run(n->b, "RPUSH l x", ":1\r\n");
+    submit(n->b, "DEL l");
+    submit(n->a, "BLPOP l 0.1");
+    pass(n, 60);
+    assert_int_equal(n_queued(n), 0);
+    settle(n);
+    pass(n, 40);
+    expect(n->a, "");
+    pass(n, 1);
+    expect(n->a, TIMED_OUT);
+}
+
+#define WRONGTYPE                                                              \
+    "-WRONGTYPE Operation against a key holding the wrong kind of value\r\n"
+#define POPS "BLPOP k l 0", "BLPOP k l 0", "BLPOP k l 0"
+
+static struct node *open_unlimited(void **state)
+{
+    struct node *n = open_leader(state);
+
+    n->replica.memory_max = 0;
+    return n;
+}
+
+static void test_blocked_equal_pops_share_an_entry(void **state)
+{
+    struct node *n = open_unlimited(state);
+
+    run(n->b, "RPUSH l 1 2 3 4", ":4\r\n");
+    together(n->a, POPS, "BLPOP l k 0");
+    apply(n, 1);
+    expect(n->a, POPPED("l", "1") POPPED("l", "2") POPPED("l", "3"));
+    apply(n, 1);
+    expect(n->a, POPPED("l", "4"));
+    submit(n->b, "INFO commandstats");
+    assert_shows(n->b, "cmdstat_blpop:calls=4,");
+    pipeline(n->b, "SET k v", "RPUSH l 1 2 3");
+    settle(n);
+    together(n->a, POPS);
+    settle(n);
+    expect(n->a, WRONGTYPE WRONGTYPE WRONGTYPE);
+}
+
+static void test_blocked_equal_pops_that_lose_a_race_wait(void **state)
+{
+    static const char *const rivals[] = {"DEL l", "LPOP l 2"};
+
+    for (unsigned i = 0; i < 2; i++) {
+        struct node *n = open_unlimited(state);
+
+        run(n->b, "RPUSH l x x 1", ":3\r\n");
+        submit(n->b, rivals[i]);
+        together(n->a, POPS, "SET after v");
+        settle(n);
+        assert_int_equal(n->replica.n_entries, 3);
+        expect(n->a, i == 0 ? "" : POPPED("l", "1"));
+        submit(n->b, "RPUSH l 2 3 4");
+        settle(n);
+        expect(n->a, i == 0 ? POPPED("l", "2") POPPED("l", "3") POPPED("l", "4")
+                                  OK
+                            : POPPED("l", "2") POPPED("l", "3") OK);
+    }
+}
+
+static void test_blocked_equal_pops_without_client_are_undone(void **state)
+{
+    for (unsigned is_applied = 0; is_applied < 2; is_applied++) {
+        struct node *n = open_unlimited(state);
+
+        run(n->b, "RPUSH l 1 2 3", ":3\r\n");
+        together(n->a, POPS);
+        service_hold(n->service);
+        apply(n, is_applied);
+        hang_up(n->a);
+        service_release(n->service);
+        settle(n);
+        assert_int_equal(stats_of(n).n_returned, 3);
+        run(n->b, "LRANGE l 0 -1", "*3\r\n$1\r\n1\r\n$1\r\n2\r\n$1\r\n3\r\n");
+        assert_int_equal(stats_of(n).pending_bytes, 0);
+    }
+}
+
+static void test_blocked_equal_pops_time_out_together(void **state)
+{
+#define LATE                                                                   \
+    "-UNKNOWN the pop was not confirmed within 1000 ms; this node puts back "  \
+    "what it may have removed\r\n"
+    struct node *n = open_unlimited(state);
+
+    run(n->b, "RPUSH l 1 2 3", ":3\r\n");
+    together(n->a, POPS);
+    pass(n, TIMEOUT_MS);
+    expect(n->a, LATE LATE LATE);
+    settle(n);
+    run(n->b, "LLEN l", ":3\r\n");
+}
+
+static void test_blocked_refused_equal_pops_go_singly(void **state)
+{
+    struct node *n = open_unlimited(state);
+
+    run(n->b, "RPUSH l 1 2 3", ":3\r\n");
+    n->replica.n_accepted_max = 0;
+    n->replica.propose_rv = ERR_MEMORY;
+    together(n->a, POPS);
+    assert_int_equal(stats_of(n).n_refused, 1);
+    n->replica.n_accepted_max = FAKE_MAX;
+    pass(n, BLOCKED_RETRY_MS);
+    settle(n);
+    expect(n->a, POPPED("l", "1") POPPED("l", "2") POPPED("l", "3"));
+}
+
+static void test_blocked_unqueued_pop_survives_a_failover(void **state)
+{
+    struct node *n = open_follower(state);
+
+    submit(n->b, "RPUSH l x");
+    apply_forwarded(n, 0, 5);
+    submit(n->a, "BLPOP l 0");
+    elect(n, 2);
+    apply_barrier(n, 6);
+    assert_int_equal(n_queued(n), 0);
+    settle(n);
+    expect(n->a, POPPED("l", "x"));
+}
+
+static void test_blocked_unqueued_pop_ends_with_its_right(void **state)
+{
+    struct node *n = open_leader(state);
+
+    run(n->b, "ACL SETUSER app on >abc ~* +@all", OK);
+    run(n->a, "AUTH app abc", OK);
+    run(n->b, "RPUSH l x", ":1\r\n");
+    submit(n->b, "ACL SETUSER app -blpop");
+    n->replica.users_index = n->replica.index + 1;
+    submit(n->a, "BLPOP l 0");
+    assert_int_equal(stats_of(n).n_blocked, 1);
+    assert_int_equal(n_queued(n), 0);
+    settle(n);
+    assert_true(session_failed(n->a->session));
+    run(n->b, "LLEN l", OK ":1\r\n");
 }
 
 /* ---- time ---- */
@@ -798,6 +1000,16 @@ int main(void)
         TEST(test_blocked_long_read_runs_as_a_task),
         TEST(test_blocked_many_waiters_are_served_in_order),
         TEST(test_blocked_serving_continues_after_the_budget),
+        TEST(test_blocked_pop_without_rival_joins_no_queue),
+        TEST(test_blocked_pops_that_lose_a_race_keep_their_order),
+        TEST(test_blocked_pop_that_loses_a_race_times_out),
+        TEST(test_blocked_equal_pops_share_an_entry),
+        TEST(test_blocked_equal_pops_that_lose_a_race_wait),
+        TEST(test_blocked_equal_pops_without_client_are_undone),
+        TEST(test_blocked_equal_pops_time_out_together),
+        TEST(test_blocked_refused_equal_pops_go_singly),
+        TEST(test_blocked_unqueued_pop_survives_a_failover),
+        TEST(test_blocked_unqueued_pop_ends_with_its_right),
         TEST(test_blocked_timeouts_end_in_their_order),
         TEST(test_blocked_timeout_waits_for_the_attempt),
         TEST(test_blocked_pipeline_waits_without_a_limit),

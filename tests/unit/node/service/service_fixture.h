@@ -91,6 +91,10 @@ bool submit(struct client *c, const char *line);
 /* Several lines, before anything else happens. */
 #define pipeline(c, ...) submit_all(c, (const char *const[]){__VA_ARGS__, NULL})
 void submit_all(struct client *c, const char *const *lines);
+/* Lines that arrive in one read from the socket. */
+#define together(c, ...)                                                       \
+    (service_hold((c)->node->service), pipeline(c, __VA_ARGS__),               \
+     service_release((c)->node->service))
 /* The whole output is `want`. Consumes it. */
 void expect(struct client *c, const char *want);
 /* The output begins so; all of it is consumed. */
