@@ -478,6 +478,23 @@ void read_barrier_flush(struct read_barrier *b)
     start(b, batch, leading, leader_id);
 }
 
+uint64_t read_barrier_round(const struct read_barrier *b)
+{
+    return b->sequence;
+}
+
+bool read_barrier_passes(const struct read_barrier *b, uint64_t *clock_ms)
+{
+    const struct read_barrier_node *n = &b->node;
+    if (b->closing || !n->is_leader(n->ctx) || !is_majority(b, 0, UINT64_MAX) ||
+        !n->own_term_committed(n->ctx) ||
+        n->applied_index(n->ctx) < n->visible_index(n->ctx)) {
+        return false;
+    }
+    *clock_ms = n->clock_ms(n->ctx);
+    return true;
+}
+
 static uint64_t resend_ms(const struct read_barrier *b)
 {
     const struct read_batch *first = b->rounds.list.first;

@@ -92,6 +92,12 @@ void read_barrier_abandon(struct read_barrier *b);
 /* Errors: ERR_NOMEM; ERR_BUSY READ_BARRIER_READS_MAX are waiting. */
 int read_barrier_add(struct read_barrier *b, bool settle, read_barrier_cb cb,
                      void *ctx);
+/* The number of the last round that has started. While it is unchanged, the
+ * reads that were added since wait for a round that is yet to start. */
+uint64_t read_barrier_round(const struct read_barrier *b);
+/* Whether a round that started now would end at once, because this node is the
+ * only voter. If so, the store may be read, and *clock_ms is set. */
+bool read_barrier_passes(const struct read_barrier *b, uint64_t *clock_ms);
 /* m is borrowed; other types are ignored. */
 void read_barrier_message(struct read_barrier *b, const struct wire_message *m);
 void read_barrier_applied(struct read_barrier *b);

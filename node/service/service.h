@@ -81,7 +81,8 @@ void service_note_running(struct service *s);
 void service_expect_input(struct service *s, size_t size);
 
 /* Delay what requests and events make possible until service_release, so that
- * many of them cost little more than one. Calls do not nest. */
+ * many of them cost little more than one. The requests must have arrived
+ * before service_hold. Calls do not nest. */
 void service_hold(struct service *s);
 void service_release(struct service *s);
 

@@ -28,6 +28,7 @@
 #include "node/session/errors.h"
 #include "node/session/queue.h"
 #include "node/session/reads.h"
+#include "node/session/reply.h"
 
 /* The handlers of commands with COMMAND_LOCAL. The default is local_handler. */
 static const struct handler *const handlers[COMMAND_CODES] = {
@@ -244,12 +245,10 @@ static bool refuse_large(struct session *session, const struct command *command,
 }
 
 static void submit_queued(struct session *session,
-                          const struct command *command, uint32_t argc,
-                          const struct bytes *argv)
+                          const struct command *command, bool write,
+                          uint32_t argc, const struct bytes *argv)
 {
     struct core *s = session->core;
-    bool write = command_call_writes(command, argc, argv) ||
-                 core_must_log(s, command->flags);
     bool returns_value = write && session_returns_value(command, argc, argv);
     /* A write that can begin now is encoded straight from the caller's
      * arguments, so the request needs no copy of them. */
@@ -284,6 +283,24 @@ static void submit_queued(struct session *session,
     if (!write && session->requests.unstarted == r &&
         session_start(session, r, r->argc, r->argv)) {
         request_started(r); /* so a later write may begin at once */
+    }
+}
+
+/* Submit a plain read or write; if possible, without a request of its own. */
+static void submit_plain(struct session *session, const struct command *command,
+                         uint32_t argc, const struct bytes *argv)
+{
+    struct core *s = session->core;
+    bool write = command_call_writes(command, argc, argv) ||
+                 core_must_log(s, command->flags);
+
+    if (!write && session->tracking == NULL && s->replica != NULL &&
+        !s->stopping && s->refusal[0] == '\0' && !wake_delays(session, false) &&
+        (request_attach(session, command, argc, argv) ||
+         session_read_at_once(session, command, argc, argv))) {
+        s->stats.n_reads++;
+    } else {
+        submit_queued(session, command, write, argc, argv);
     }
 }
 
@@ -503,7 +520,7 @@ bool session_submit(struct session *session, uint32_t argc,
         session_submit_in_line(session, command, REQUEST_LATER,
                                &blocked_handler, argc, argv);
     } else {
-        submit_queued(session, command, argc, argv);
+        submit_plain(session, command, argc, argv);
     }
     if (buffer_size(&s->scratch) > 0 && buffer_data(&s->scratch)[0] == '-' &&
         command != NULL) {

@@ -104,7 +104,7 @@ void core_set_held(struct core *s, bool held)
 {
     assert(!held || !s->held);
     s->held = held;
-    s->arrival_us = 0;
+    s->arrival_us = s->read_clock_ms = 0;
 }
 
 uint64_t core_arrival_us(struct core *s)
@@ -113,6 +113,16 @@ uint64_t core_arrival_us(struct core *s)
         s->arrival_us = node_io_now_us(&s->io);
     }
     return s->arrival_us;
+}
+
+bool core_read_at_once(struct core *s, uint64_t *clock_ms)
+{
+    *clock_ms = s->read_clock_ms;
+    if (*clock_ms == 0 && !replica_read_at_once(s->replica, clock_ms)) {
+        return false;
+    }
+    s->read_clock_ms = s->held ? *clock_ms : 0;
+    return true;
 }
 
 /* This node is about to exit. */

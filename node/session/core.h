@@ -87,6 +87,8 @@ struct core {
     /* The arrival time that all requests of one read from a socket share; 0:
      * the clock was not read yet. */
     uint64_t arrival_us;
+    /* Likewise the leader's clock, once core_read_at_once has passed. */
+    uint64_t read_clock_ms;
     /* When to retry refused work; UINT64_MAX: no retry is scheduled. */
     uint64_t retry_ms;
     /* The work that requests have done in this loop iteration; see
@@ -158,6 +160,8 @@ void core_set_held(struct core *s, bool held);
 /* The arrival time to record for a new request. Requests that came in the same
  * read from a socket get the same time, which saves calls of the clock. */
 uint64_t core_arrival_us(struct core *s);
+/* replica_read_at_once for a read that has arrived; once in a hold. */
+bool core_read_at_once(struct core *s, uint64_t *clock_ms);
 void core_set_drained(struct core *s);
 /* Begin no more requests, because the replica has stopped. */
 void core_set_stopping(struct core *s);

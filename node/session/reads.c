@@ -181,6 +181,7 @@ bool session_write_may_pass(struct session *session, bool returns_value)
     }
     for (; session->requests.n_reads > 0 && r != session->requests.unstarted;
          r = request_after(r)) {
+        request_detach(r, r->state == REQUEST_READY);
         request_costed(r, is_unanswered_read(r)
                               ? session_reply_cost(r, r->argc, r->argv)
                               : 0);

@@ -249,23 +249,96 @@ static bool may_run_without_store(const struct request *r)
                                        : r->handler->runs_during_long_work;
 }
 
-static void count_errors(const struct request *r, struct bytes reply)
+static void count_errors(const struct session *session,
+                         const struct command *command, struct bytes reply)
 {
-    struct core *s = r->core;
-    if (r->handler != NULL && r->handler->has_parts) {
-        return;
-    }
+    struct core *s = session->core;
     if (reply.size > 0 && reply.data[0] == '-') {
         core_count_error(s, reply);
-        if (r->command != NULL) {
-            errors_count_call(core_calls(s, r->command), reply);
+        if (command != NULL) {
+            errors_count_call(core_calls(s, command), reply);
         }
-    } else if (r->command != NULL &&
-               (r->command->flags & COMMAND_TRANSACTION) != 0 &&
-               !r->session->output.failed) {
+    } else if (command != NULL && (command->flags & COMMAND_TRANSACTION) != 0 &&
+               !session->output.failed) {
         errors_count_exec(&s->stats, reply);
     }
 }
+
+/* ---- reads without a request ---- */
+
+/* What such a read takes from its session, or from the request before it. */
+struct read_setting {
+    unsigned db;
+    bool resp3;
+    uint64_t clock_ms, started_us;
+};
+
+/* Run a confirmed read whose reply is the next of its session. Returns false,
+ * with the output unchanged, if it may have to wait. */
+static bool read_now(struct session *session, struct read_setting with,
+                     const struct command *command, uint32_t argc,
+                     const struct bytes *argv)
+{
+    struct core *s = session->core;
+    struct buffer *output = &session->output;
+    size_t from = buffer_size(output);
+    uint64_t from_us, to_us;
+    struct command_env env;
+    if (core_budget_spent(s) || !session_has_space(session) ||
+        !reply_turn_admits_reads(s)) {
+        return false;
+    }
+    make_env(s, true, with.db, with.clock_ms, &env);
+    env.resp3 = with.resp3;
+    from_us = core_fine_us(s);
+    run_command(s, command, &env, argc, argv, output);
+    if (env.due || env.is_too_long) {
+        core_charge_work(s, env.n_steps);
+        buffer_truncate(output, from);
+        return false;
+    }
+    to_us = core_fine_us(s);
+    count_env(s, &env);
+    core_charge_work(s, SERVICE_ARGUMENT_STEPS * (argc + 2ULL) +
+                            buffer_size(output) - from);
+    session_took(s, session, command, argc, argv,
+                 number_excess(to_us, from_us));
+    if (with.started_us != 0) {
+        histogram_record(&s->read_us, number_excess(to_us, with.started_us));
+    }
+    count_errors(session, command, bytes_after(buffer_bytes(output), from));
+    if (with.resp3) {
+        resp3_convert(output, from);
+    }
+    reply_space_delivered(session, from, false);
+    session_reply_added(session);
+    return true;
+}
+
+static bool run_attached(const struct request *r,
+                         const struct attached_read *read)
+{
+    return read_now(
+        r->session,
+        (struct read_setting){r->db, r->resp3, r->clock_ms, r->started_us},
+        read->command, read->argc, read->argv);
+}
+
+bool session_read_at_once(struct session *session,
+                          const struct command *command, uint32_t argc,
+                          const struct bytes *argv)
+{
+    struct core *s = session->core;
+    struct read_setting with = {.db = session->db, .resp3 = session->resp3};
+    if (session_first(session) != NULL || session_drops_reply(session) ||
+        !core_read_at_once(s, &with.clock_ms)) {
+        return false;
+    }
+    with.started_us = core_arrival_us(s);
+    return read_now(session, with, command, argc, argv);
+}
+
+/* ---- the first request ---- */
 
 static bool may_have_written(const struct request *r)
 {
@@ -315,7 +388,9 @@ bool session_emit_first(struct session *session)
     if (r->handler != NULL && r->handler->counts_at_reply) {
         core_count_call(s, r->command);
     }
-    count_errors(r, reply);
+    if (r->handler == NULL || !r->handler->has_parts) {
+        count_errors(session, r->command, reply);
+    }
     /* A client that has popped a job may exceed the memory limit (holder.h). */
     holder_delivered(r, reply);
     if (r->drops_reply && (r->handler == NULL || !r->handler->pushes)) {
@@ -327,6 +402,12 @@ bool session_emit_first(struct session *session)
     session_reply_added(session);
     if (session->tracking != NULL) {
         session->tracking(r, state == REQUEST_READY);
+    }
+    if (request_has_attached(r)) {
+        if (state == REQUEST_READY) {
+            request_run_attached(r, run_attached);
+        }
+        request_detach(r, state == REQUEST_READY);
     }
     request_delivered(r);
     return true;

@@ -26,6 +26,12 @@ bool session_has_space(struct session *session);
  * waits for a snapshot to load. It is stopped if r waits for anything else,
  * such as a client that reads its replies slowly. */
 void session_time_waiting(struct request *r);
+/* Run a plain, untracked read that has just arrived, and deliver its reply, if
+ * its session is idle and the barrier passes at once. False: it needs a
+ * request. */
+bool session_read_at_once(struct session *session,
+                          const struct command *command, uint32_t argc,
+                          const struct bytes *argv);
 /* Run the session's first request if necessary, and move its reply to the
  * output. Returns false if the reply is not available yet. */
 bool session_emit_first(struct session *session);

@@ -61,6 +61,11 @@ static bool cut_if_gone(struct request *r)
 
 /* A read must run now if a later write of its session is about to be applied
  * (r->passed). Other reads that already wait come first. */
+bool reply_turn_admits_reads(struct core *s)
+{
+    return !s->reply_turns.has_waiting_reads && reply_space_fits(s, 0);
+}
+
 bool reply_turn_delays_read(struct request *r)
 {
     struct core *s = r->core;
@@ -71,7 +76,7 @@ bool reply_turn_delays_read(struct request *r)
     if (cut_if_gone(r)) {
         return true;
     }
-    if (!s->reply_turns.has_waiting_reads && reply_space_fits(s, 0)) {
+    if (reply_turn_admits_reads(s)) {
         return false;
     }
     s->reply_turns.has_waiting_reads = true;

@@ -51,6 +51,8 @@ struct reply_turn {
  * long, or that has_waited. cost: see session_reply_cost. */
 bool reply_turn_delays_read(struct request *r);
 bool reply_turn_delays_write(struct request *r, uint64_t cost);
+/* Whether a read may have a large reply now. */
+bool reply_turn_admits_reads(struct core *s);
 /* Whether a write of this command, which is no script, could be delayed now. */
 bool reply_turn_may_delay(struct core *s, const struct command *command);
 

@@ -20,6 +20,7 @@
 #include "node/resp/resp.h"
 #include "node/session/core.h"
 #include "util/memory.h"
+#include "util/number.h"
 
 /* The states that may follow each state. */
 #define TO(state) (1U << REQUEST_##state)
@@ -74,6 +75,14 @@ void request_count(struct request *r, uint64_t bytes)
     if (r->session != NULL) {
         r->session->requests.bytes += bytes;
     }
+}
+
+void request_count_more(struct request *r, int sign, uint64_t bytes)
+{
+    r->n_more += (uint32_t)sign;
+    r->session->requests.n += (uint64_t)sign;
+    r->core->requests.n += (uint64_t)sign;
+    request_count(r, (uint64_t)sign * (sizeof *r + bytes));
 }
 
 enum {
@@ -285,9 +294,8 @@ void request_begin_write(struct request *r, uint64_t cost)
     r->cost = cost;
     q->replies_cost += cost;
     q->n_writes++;
-    if (r->bytes > q->written_max) {
-        q->written_max = r->bytes;
-    }
+    /* The commands of a batch are small, so their mean will do. */
+    q->written_max = number_max(q->written_max, r->bytes / (1 + r->n_more));
 }
 
 void request_set_wrote(struct session *session)
@@ -315,7 +323,10 @@ void request_free(struct request *r)
     request_untime(r);
     assert(r->session == NULL);
     s->stats.pending_bytes -= r->bytes;
-    s->requests.n--;
+    s->requests.n -= 1 + r->n_more;
+    if (r->attached.base != NULL) {
+        buffer_close(&r->attached);
+    }
     if (r->ctx != NULL) {
         r->handler->release(r);
     }
@@ -337,7 +348,7 @@ static void leave_session(struct request *r)
     struct request_queue *q = &r->session->requests;
     list_remove(&q->list, &r->link);
     q->bytes -= r->bytes;
-    q->n--;
+    q->n -= 1 + r->n_more;
     r->session = NULL;
 }
 
@@ -424,13 +435,19 @@ void request_cancel(struct request *r)
     release(r);
 }
 
+void session_took(struct core *s, const struct session *session,
+                  const struct command *command, uint32_t argc,
+                  const struct bytes *argv, uint64_t us)
+{
+    core_time_call(s, command, us);
+    if (us >= s->options.slowlog_us) {
+        slowlog_add(s, command, argc, argv, us, slowlog_client_of(session));
+    }
+}
+
 void request_took(const struct request *r, uint64_t us)
 {
-    core_time_call(r->core, r->command, us);
-    if (us >= r->core->options.slowlog_us) {
-        slowlog_add(r->core, r->command, r->argc, r->argv, us,
-                    slowlog_client_of(r->session));
-    }
+    session_took(r->core, r->session, r->command, r->argc, r->argv, us);
 }
 
 static void count_time(const struct request *r)

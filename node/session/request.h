@@ -23,6 +23,8 @@ struct core;
 struct operation;
 struct proposal_trial;
 
+#define REQUEST_ERROR_STOPPING "CLUSTERDOWN this node is stopping"
+
 enum {
     REQUEST_SHORT_BYTES = 23, /* an integer reply fits */
     /* Limit of logins that have timed out or lost their client, but that the
@@ -125,6 +127,11 @@ struct request {
     bool advance_clock;
     uint64_t advance_until_ms; /* time limit once advance_clock is set */
     uint64_t asked_ms;         /* read: when the barrier was requested */
+    uint64_t asked_round;      /* replica_read_round at that time */
+    /* Later reads that share its barrier, as records of struct attached_read.
+     */
+    struct buffer attached;
+    uint32_t n_more;    /* see request_count_more */
     struct stamp stamp; /* identifies a gateway's write, so that it runs once */
     /* Time already waited on other nodes, before a gateway repeated it here. */
     uint32_t waited_ms;
@@ -150,6 +157,15 @@ struct request {
     /* A copy of the command's arguments, allocated with this struct; NULL:
      * none. */
     struct bytes *argv;
+};
+
+/* A plain read without a request of its own. In request.attached, the bytes of
+ * its arguments follow argv. */
+struct attached_read {
+    const struct command *command;
+    uint32_t size; /* of the record */
+    uint32_t argc;
+    struct bytes argv[];
 };
 
 /* The requests of one session. */
@@ -245,6 +261,9 @@ void request_set_popped(struct request *r);
 void request_set_exclusive(struct request *r);
 /* Add bytes to the memory that r is charged for. */
 void request_count(struct request *r, uint64_t bytes);
+/* Count one more command (sign 1) or one fewer (-1) of this size in r. For all
+ * limits, it counts as a request. */
+void request_count_more(struct request *r, int sign, uint64_t bytes);
 /* Let a new request begin in request order, and activate its session. */
 void request_line_up(struct request *r);
 /* Record that r, the session's `unstarted` request, has begun, so that the
@@ -294,6 +313,24 @@ void request_await_newer_clock(struct request *r);
 /* Mark a read as confirmed without the read barrier, because a later write of
  * its session is about to be applied. The caller must run the read at once. */
 void request_confirm(struct request *r, uint64_t clock_ms);
+/* Attach a plain, untracked read to the session's last request, if that is a
+ * like read whose round of the barrier has not started. argv is borrowed. */
+bool request_attach(struct session *session, const struct command *command,
+                    uint32_t argc, const struct bytes *argv);
+static inline bool request_has_attached(const struct request *r)
+{
+    return buffer_size(&r->attached) > 0;
+}
+/* Call `run` for the reads that are attached to the confirmed read r, and
+ * remove them, until it returns false. */
+void request_run_attached(struct request *r,
+                          bool (*run)(const struct request *r,
+                                      const struct attached_read *read));
+/* Turn the reads that are attached to r into requests that follow r. Unless
+ * is_confirmed, they request the barrier. */
+void request_detach(struct request *r, bool is_confirmed);
+/* The same for all requests of a session. */
+void request_detach_all(struct session *session);
 /* Prefetch the keys of a confirmed read and of those that follow it. */
 void request_prefetch(struct request *r, struct store *store);
 /* Record which request long_read.c is running; NULL: none. The record is
@@ -375,6 +412,10 @@ void request_set_wrote(struct session *session);
 
 /* Record that r has executed here for `us`; see timing.h. */
 void request_took(const struct request *r, uint64_t us);
+/* The same for a command without a request. session may be NULL. */
+void session_took(struct core *s, const struct session *session,
+                  const struct command *command, uint32_t argc,
+                  const struct bytes *argv, uint64_t us);
 /* Set r, which has its reply, to REQUEST_DONE, and record its latency. */
 void request_answered(struct request *r);
 /* Complete r, whose reply is in r->reply. Frees r if it has no session. */

@@ -45,7 +45,7 @@ static void read_confirmed(void *ctx, int status, uint64_t clock_ms)
         session_activate(r->session);
     } else if (status == ERR_STOPPED) {
         core_set_stopping(s);
-        request_error(r, "CLUSTERDOWN this node is stopping");
+        request_error(r, REQUEST_ERROR_STOPPING);
     } else {
         ask_later(r);
     }
@@ -56,6 +56,7 @@ void request_await_read_barrier(struct request *r)
 {
     struct core *s = r->core;
     r->asked_ms = core_real_ms(s);
+    r->asked_round = replica_read_round(s->replica);
     if (s->refusal[0] == '\0' &&
         (s->requests.n_orphan_logins < REQUEST_ORPHAN_LOGINS_MAX ||
          !request_is_login(r)) &&

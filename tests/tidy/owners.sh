@@ -94,7 +94,7 @@ program='
     }
     FNR == 1 {
         stem = substr(FILENAME, 1, length(FILENAME) - 2)
-        sub(/\/request_(read|time)$/, "/request", stem) # one header for three sources
+        sub(/\/request_(attached|read|time)$/, "/request", stem) # one header for four sources
         sub(/\/forward_(send|answer)$/, "/forward", stem)
         split("", variable)
     }

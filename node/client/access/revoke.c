@@ -104,6 +104,7 @@ static void check(struct request *r)
 void revoke_requests(struct core *s)
 {
     LIST_FOR_EACH (struct session, at, &s->sessions.all, link) {
+        request_detach_all(at);
         LIST_FOR_EACH (struct request, r, &at->requests.list, link) {
             check(r);
         }

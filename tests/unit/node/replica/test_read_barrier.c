@@ -339,6 +339,28 @@ static void test_read_barrier_single_voter_runs_at_flush(void **state)
     assert_int_equal(n->n_sent, 0);
 }
 
+static void test_read_barrier_passes_only_for_a_single_voter(void **state)
+{
+    struct node *n = open_leader(state);
+    uint64_t round = read_barrier_round(n->barrier), clock_ms;
+    ask(n, 0);
+    assert_int_equal(read_barrier_round(n->barrier), round);
+    flush(n);
+    assert_int_equal(read_barrier_round(n->barrier), round + 1);
+    pong(n, 2, 5, FIRST_ID);
+    assert_false(read_barrier_passes(n->barrier, &clock_ms));
+    n->n_voters = 1;
+    assert_true(read_barrier_passes(n->barrier, &clock_ms));
+    n->applied--;
+    assert_false(read_barrier_passes(n->barrier, &clock_ms));
+    n->applied++;
+    n->own_term_committed = false;
+    assert_false(read_barrier_passes(n->barrier, &clock_ms));
+    n->own_term_committed = true;
+    follow(n, 6, 2);
+    assert_false(read_barrier_passes(n->barrier, &clock_ms));
+}
+
 static void test_read_barrier_restart_uses_other_ids(void **state)
 {
     struct node *n = open_leader(state);
@@ -454,6 +476,7 @@ int main(void)
         TEST(lower_term_is_asked_again),
         TEST(lost_ping_is_sent_again),
         TEST(single_voter_runs_at_flush),
+        TEST(passes_only_for_a_single_voter),
         TEST(restart_uses_other_ids),
         TEST(queued_read_wakes_the_loop),
         TEST(close_calls_everything),

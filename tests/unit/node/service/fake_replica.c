@@ -173,7 +173,19 @@ int replica_read(struct replica *r, bool settle, replica_read_cb cb, void *ctx)
     r->reads[r->n_reads].cb = cb;
     r->reads[r->n_reads].ctx = ctx;
     r->n_reads++;
+    r->round += !r->delays_rounds;
     return 0;
+}
+
+uint64_t replica_read_round(const struct replica *r)
+{
+    return r->round;
+}
+
+bool replica_read_at_once(const struct replica *r, uint64_t *clock_ms)
+{
+    *clock_ms = r->alone_clock_ms;
+    return r->alone_clock_ms != 0;
 }
 
 void replica_listen(struct replica *r, bool listening)

@@ -61,6 +61,10 @@ struct replica {
     bool runs_script;     /* until leader_kill_script */
     struct fake_read *reads;
     unsigned n_reads, n_called;
+    /* Each read starts a round, unless the test advances `round` itself. */
+    uint64_t round;
+    bool delays_rounds;
+    uint64_t alone_clock_ms; /* not 0: it is the only voter */
     struct fake_frame *frames;
     unsigned n_frames;
     uint64_t index, durable_index;
