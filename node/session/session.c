@@ -151,6 +151,24 @@ void session_output_added(struct session *session)
     session_mark_dirty(session);
 }
 
+unsigned session_extend_run(struct session *session)
+{
+    struct core *s = session->core;
+    struct session_run *run = &session->run;
+    if (run->arrival_us != core_arrival_us(s) ||
+        run->n_commands + 1 != s->stats.n_commands) {
+        *run = (struct session_run){s->arrival_us, .n_before = run->n};
+    }
+    run->n_commands = s->stats.n_commands;
+    run->n++;
+    return run->n > run->n_before ? run->n : run->n_before;
+}
+
+void session_forget_runs(struct session *session)
+{
+    session->run.n = session->run.n_before = 0;
+}
+
 /* ---- the end ---- */
 
 void session_set_ending(struct session *session)

@@ -37,6 +37,12 @@ struct link;
  * present store. The callback may append messages to any output. */
 typedef void (*session_tracking_cb)(const struct request *r, bool is_current);
 
+/* A "run": consecutive writes of a client that have arrived together. */
+struct session_run {
+    uint64_t arrival_us, n_commands; /* of the core, at its last write */
+    unsigned n, n_before;            /* its length, and that of the last run */
+};
+
 struct session {
     struct core *core;
     struct list_link link; /* in the list of all sessions, newest first */
@@ -63,6 +69,7 @@ struct session {
     struct buffer output; /* any file may append to it */
     struct reply_progress reply_progress;
     struct request_queue requests;
+    struct session_run run;
     struct wake wake; /* its wait for the blocked clients that it has woken */
     struct busy_session busy;     /* what it refuses after a slow script */
     struct intake_session intake; /* its wait for a turn to write */
@@ -155,6 +162,11 @@ static inline void session_reply_added(struct session *session)
     }
     session_output_added(session);
 }
+
+/* Count the write that is being submitted in its run. Returns the length of
+ * that run, or of the last one if that was longer. */
+unsigned session_extend_run(struct session *session);
+void session_forget_runs(struct session *session);
 
 /* ---- the end ---- */
 

@@ -458,7 +458,8 @@ class Recovery(unittest.TestCase):
         a, b, c = self.cluster(3)
         for node in self.nodes:
             # A follower answers writes before it applies them, but not reads.
-            node.inline(*['INCR n'] * 20, 'GET n', 'CONCORDKV COMPACT')
+            # Each APPEND has its own entry.
+            node.inline(*['APPEND n 1'] * 20, 'GET n', 'CONCORDKV COMPACT')
             node.freeze()
             subprocess.run(['cp', '-r', node.dir, node.dir.with_suffix('.copy')])
             node.resume()

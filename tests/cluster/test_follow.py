@@ -299,7 +299,7 @@ class Follow(unittest.TestCase):
         self.follow()
         self.until_stored()
         self.stop()
-        node.inline(*(f'SET lost{i} 1' for i in range(20)))
+        node.inline(*(f'APPEND lost{i} 1' for i in range(20)))  # an entry for each
         lost = node.info()
         index = int(lost['raft_applied_index'])
         node.call('SET', 'last', 1)
@@ -310,7 +310,7 @@ class Follow(unittest.TestCase):
         shutil.rmtree(node.dir)
         (self.c.dir / 'old').rename(node.dir)
         self.c.start()
-        node.inline('FLUSHALL', *['INCR other'] * 5)
+        node.inline('FLUSHALL', *['APPEND other 1'] * 5)
         self.c.ctl('backup', self.dir)
         self.age_chains()
         report = json.loads(self.ctl.run('backup --keep 1 -o json', self.dir, at=[node]).stdout)

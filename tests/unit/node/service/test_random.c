@@ -24,7 +24,6 @@ enum {
     LOG_MAX = 8192,
     QUEUE_MAX = 4096,
     REQUESTS_MAX = 4096,
-    EMPTY_KEY = 2 * REQUESTS_MAX, /* of a transaction that replaces an EXEC */
     TIMEOUT_MS = 300
 };
 
@@ -75,7 +74,7 @@ struct world {
     unsigned n_records;
     unsigned n_elections, n_breaks, n_snapshots_installed, n_unknown,
         n_acknowledged;
-    unsigned n_transactions, n_broken;
+    unsigned n_transactions, n_broken, n_batched;
     unsigned n_before_heal; /* records */
 };
 
@@ -432,16 +431,16 @@ static void send(struct client *c, const char *name, const char *key)
 }
 
 /* A read, a write, or a write in a transaction, which may watch the key. */
-static void submit(struct client *c)
+static void submit_one(struct client *c, bool is_plain, bool is_read)
 {
     char key[16];
-    uint64_t way = draw_random(4);
+    uint64_t way = is_plain ? 2 : draw_random(4);
     struct request_record *r = &world->records[world->n_records];
     if (!c->alive || c->n_requests == REQUESTS_MAX ||
         world->n_records == 2 * REQUESTS_MAX) {
         return;
     }
-    r->read = c->last_write > 0 && draw_random(4) == 0;
+    r->read = c->last_write > 0 && is_read;
     r->key = r->read ? c->last_write - 1 : world->n_records;
     if (!r->read) {
         c->last_write = world->n_records + 1;
@@ -459,6 +458,22 @@ static void submit(struct client *c)
     send(c, "MULTI", NULL);
     send(c, "INCR", key);
     send(c, "EXEC", NULL);
+}
+
+/* One request, or a pipeline of reads or of writes. */
+static void submit(struct client *c)
+{
+    struct service *service = world->nodes[c->node].service;
+    bool is_read = draw_random(4) == 0;
+    if (draw_random(4) != 0) {
+        submit_one(c, false, is_read);
+        return;
+    }
+    service_hold(service);
+    for (uint64_t n = 2 + draw_random(6); n > 0; n--) {
+        submit_one(c, true, is_read);
+    }
+    service_release(service);
 }
 
 static void client_close(struct client *c)
@@ -596,29 +611,30 @@ static void settle(void)
     }
 }
 
-static unsigned key_of(const struct entry *e)
+/* How often the log has the write of each key, and at which place. */
+struct executions {
+    unsigned n, count[2 * REQUESTS_MAX], place[2 * REQUESTS_MAX];
+};
+
+/* proposal_visit_cb */
+static void count_execution(void *ctx, const struct command *c, uint32_t argc,
+                            const struct bytes *argv)
 {
-    struct proposal p;
+    struct executions *seen = ctx;
     char text[16] = "";
-    assert_int_equal(proposal_decode(e->block, e->size, &p), 0);
-    if (p.kind == PROPOSAL_TRANSACTION && p.transaction.n_commands == 0) {
-        return EMPTY_KEY;
-    }
-    if (p.kind == PROPOSAL_TRANSACTION) {
-        struct byte_reader r = byte_reader(p.transaction.commands.data,
-                                           p.transaction.commands.size);
-        assert_int_equal(transaction_next(&r, p.argv), 2);
-    }
-    memcpy(text, p.argv[1].data + 1, p.argv[1].size - 1);
-    proposal_clear(&p);
-    return (unsigned)strtoul(text, NULL, 10);
+    unsigned long key;
+    assert_true(c->code == COMMAND_CODE_INCR && argc == 2);
+    memcpy(text, argv[1].data + 1, argv[1].size - 1);
+    key = strtoul(text, NULL, 10);
+    seen->count[key]++;
+    seen->place[key] = seen->n++;
 }
 
 static void check(void)
 {
-    static unsigned count[EMPTY_KEY + 1], place[EMPTY_KEY + 1];
+    static struct executions seen;
     struct node *n = &world->nodes[0];
-    memset(count, 0, sizeof count);
+    memset(&seen, 0, sizeof seen);
     for (unsigned i = 1; i < N_NODES; i++) {
         if (world->nodes[i].commit > n->commit) {
             n = &world->nodes[i];
@@ -626,9 +642,13 @@ static void check(void)
     }
     for (unsigned i = 0; i < n->commit; i++) {
         if (n->log[i].block != NULL) {
-            unsigned key = key_of(&n->log[i]);
-            count[key]++;
-            place[key] = i;
+            struct proposal p;
+            assert_int_equal(
+                proposal_decode(n->log[i].block, n->log[i].size, &p), 0);
+            proposal_visit(&p, count_execution, &seen);
+            world->n_batched +=
+                p.transaction.is_batch ? p.transaction.n_commands : 0;
+            proposal_clear(&p);
         }
     }
     for (unsigned i = 0; i < N_CLIENTS; i++) {
@@ -642,13 +662,13 @@ static void check(void)
                 continue;
             }
             assert_true(r->now != OPEN);
-            assert_true(count[key] <= 1);
+            assert_true(seen.count[key] <= 1);
             if (r->now == ACKNOWLEDGED) {
-                assert_int_equal(count[key], 1);
-                assert_true(place[key] >= before);
-                before = place[key];
+                assert_int_equal(seen.count[key], 1);
+                assert_true(seen.place[key] >= before);
+                before = seen.place[key];
             } else if (r->now == NOT_EXECUTED) {
-                assert_int_equal(count[key], 0);
+                assert_int_equal(seen.count[key], 0);
             }
             if (key >= world->n_before_heal) {
                 assert_int_equal(r->now, ACKNOWLEDGED);
@@ -676,6 +696,8 @@ static void world_open(uint64_t seed)
     for (unsigned i = 0; i < N_NODES; i++) {
         struct node *n = &world->nodes[i];
         fake_open(&n->replica, i + 1);
+        n->replica.delays_rounds = true;
+        n->replica.memory_max = 0;
         /* Node 3 doubts all watches as leader. */
         n->replica.keys_index = i == 2 ? UINT64_MAX : 0;
         assert_int_equal(service_new(&options, &io, local, NULL, &n->service),
@@ -720,7 +742,7 @@ static void test_service_random_faults_execute_once(void **state)
 {
     unsigned n_elections = 0, n_breaks = 0, n_snapshots_installed = 0,
              n_unknown = 0, n_acknowledged = 0, n_transactions = 0,
-             n_broken = 0;
+             n_broken = 0, n_batched = 0;
     (void)state;
     world = calloc(1, sizeof *world);
     assert_non_null(world);
@@ -738,6 +760,7 @@ static void test_service_random_faults_execute_once(void **state)
         n_acknowledged += world->n_acknowledged;
         n_transactions += world->n_transactions;
         n_broken += world->n_broken;
+        n_batched += world->n_batched;
         world_close();
     }
     free(world);
@@ -751,6 +774,7 @@ static void test_service_random_faults_execute_once(void **state)
     assert_true(n_snapshots_installed > N_SEEDS && n_unknown > 10 * N_SEEDS);
     assert_true(n_acknowledged > 200 * N_SEEDS);
     assert_true(n_transactions > 50 * N_SEEDS && n_broken > 0);
+    assert_true(n_batched > 50 * N_SEEDS);
 }
 
 int main(void)

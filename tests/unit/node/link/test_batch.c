@@ -1,0 +1,107 @@
+/* The batches of direct clients. test_random.c has them under faults. */
+#include "tests/unit/node/service/service_fixture.h"
+
+#define INCRS "INCR n", "INCR n", "INCR n", "INCR n"
+#define FOUR(reply) reply reply reply reply
+
+static unsigned n_unapplied(const struct node *n)
+{
+    return n->replica.n_entries - n->replica.n_applied;
+}
+
+/* Client a has sent a pipeline, so its next one is a batch from the start. */
+static struct node *open_pipelining(void **state)
+{
+    struct node *n = open_leader(state);
+
+    n->replica.memory_max = 0;
+    together(n->a, "SET k v", "SET k v", "SET k v", "SET k v");
+    settle(n);
+    expect(n->a, FOUR(OK));
+    pass(n, 1);
+    return n;
+}
+
+static void test_batch_pipeline_is_one_entry(void **state)
+{
+    struct node *n = open_pipelining(state);
+
+    together(n->a, "INCR n", "INCR k", "SET k w NX", "RPUSH l x", "GET n",
+             "DEL n");
+    assert_int_equal(n_unapplied(n), 2);
+    assert_int_equal(service_pending(n->service), 6);
+    settle(n);
+    expect(n->a, ":1\r\n-ERR value is not an integer or out of range\r\n" NONE
+                 ":1\r\n$1\r\n1\r\n:1\r\n");
+    assert_int_equal(stats_of(n).n_writes, 9);
+    assert_int_equal(stats_of(n).pending_bytes, 0);
+    submit(n->b, "INFO errorstats");
+    assert_shows(n->b, "errorstat_ERR:count=1\r\n");
+}
+
+static void test_batch_refusal_answers_each_command(void **state)
+{
+    static const struct {
+        int rv;
+        const char *replies;
+    } cases[] = {{ERR_MEMORY, FOUR("-" COMMAND_ERROR_MEMORY "\r\n")},
+                 {ERR_NOSPACE, FOUR("-" LEADER_ERROR_NOSPACE "\r\n")}};
+
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        struct node *n = open_pipelining(state);
+
+        n->replica.n_accepted_max = 0;
+        n->replica.propose_rv = cases[i].rv;
+        together(n->a, INCRS);
+        expect(n->a, cases[i].replies);
+        assert_int_equal(stats_of(n).n_refused, 1);
+    }
+}
+
+static void test_batch_survives_a_failover(void **state)
+{
+    struct node *n = open_pipelining(state);
+
+    elect(n, 2);
+    together(n->a, INCRS);
+    assert_int_equal(count_frames(n, WIRE_FORWARD), 1);
+    elect(n, 1);
+    apply_barrier(n, 7);
+    settle(n);
+    expect(n->a, ":1\r\n:2\r\n:3\r\n:4\r\n");
+}
+
+static void test_batch_is_not_formed_where_it_would_show(void **state)
+{
+    static const struct {
+        const char *own, *other;
+    } cases[] = {{"WATCH k", "PING"},
+                 {"AUTH app abc", "ACL SETUSER app on >abc ~* +@all"},
+                 {"CLIENT REPLY OFF", "PING"},
+                 {"PING", "BLPOP l 0"},
+                 {NULL, "PING"}}; /* near the memory limit */
+
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        struct node *n = open_pipelining(state);
+
+        submit(n->b, cases[i].other);
+        settle(n);
+        submit(n->a, cases[i].own != NULL ? cases[i].own : "PING");
+        settle(n);
+        n->replica.memory_max = cases[i].own == NULL;
+        together(n->a, "RPUSH l x", "RPUSH l x", "RPUSH l x", "RPUSH l x");
+        assert_true(n_unapplied(n) >= 4);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(test_batch_pipeline_is_one_entry),
+        TEST(test_batch_refusal_answers_each_command),
+        TEST(test_batch_survives_a_failover),
+        TEST(test_batch_is_not_formed_where_it_would_show),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
