@@ -12,11 +12,15 @@ void frames_put_to(struct node *node, struct buffer *out,
                    const struct link_head *head, uint32_t argc,
                    struct bytes args)
 {
-    uint8_t encoded[LINK_UP_BYTES];
+    static const char line[] = "$26\r\n";
+    uint8_t bulk[sizeof line - 1 + LINK_UP_BYTES + 2];
 
-    link_encode_up(head, encoded);
+    _Static_assert(LINK_UP_BYTES == 26, "the line has the size of a head");
+    memcpy(bulk, line, sizeof line - 1);
+    link_encode_up(head, bulk + sizeof line - 1);
+    memcpy(bulk + sizeof bulk - 2, "\r\n", 2);
     resp_array(out, argc + 1);
-    resp_bulk(out, encoded, sizeof encoded);
+    buffer_append(out, bulk, sizeof bulk);
     buffer_append(out, args.data, args.size);
     node->frames.n_frames++;
 }

@@ -60,7 +60,8 @@ void memory_count(struct caller *c)
     uint64_t download = buffer_size(&c->pieces.download);
     uint64_t unsent = buffer_size(&c->output.buffer);
     uint64_t live = c->settings.subscription_bytes + c->queue.reserved;
-    uint64_t confirmations = confirmation_bytes(c);
+    uint64_t confirmations =
+        live + m->subscription_bytes > 0 ? confirmation_bytes(c) : 0;
     uint64_t subscriptions = number_max(
         live, number_min(m->subscription_bytes, live + confirmations));
     uint64_t output =
