@@ -180,6 +180,24 @@ static void test_transaction_sent_at_once_is_answered_at_once(void **state)
     assert_true(has_early_output(n, NULL, "INCR"));
 }
 
+/* The first reply is as long as those to MULTI and one command. */
+static void test_transaction_behind_a_wait_delays_no_reply(void **state)
+{
+    struct node *n = open_leader(state);
+
+    n->a->n_output = 0;
+    service_hold(n->service);
+    submit(n->a, "ECHO 12345678");
+    submit(n->a, "BLPOP q 0");
+    submit(n->a, "MULTI");
+    submit(n->a, "INCR n");
+    submit(n->a, "EXEC");
+    service_release(n->service);
+    settle(n);
+    assert_true(n->a->n_output > 0);
+    expect(n->a, "$8\r\n12345678\r\n");
+}
+
 static void test_transaction_that_reads_is_one_read(void **state)
 {
     struct node *n = open_leader(state);
@@ -517,6 +535,7 @@ int main(void)
         TEST(test_transaction_slow_local_ends_the_loop_iteration),
         TEST(test_transaction_that_writes_is_one_entry),
         TEST(test_transaction_sent_at_once_is_answered_at_once),
+        TEST(test_transaction_behind_a_wait_delays_no_reply),
         TEST(test_transaction_that_reads_is_one_read),
         TEST(test_transaction_random_key_is_the_same_on_each_node),
         TEST(test_transaction_reset_drops_queue_and_watches),
