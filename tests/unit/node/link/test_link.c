@@ -2,6 +2,7 @@
 #include "tests/unit/node/link/link_fixture.h"
 
 #include "node/client/commands/connection.h"
+#include "node/resp/resp.h"
 #include "tests/lib/golden.h"
 
 static unsigned n_forwarded(const struct node *n)
@@ -251,6 +252,7 @@ static void test_link_high_slot_far_above_the_limit_is_rejected(void **state)
 /* ---- a transaction in one frame ---- */
 
 #define SMALL_TRANSACTION "\"\\x01\\x00\\x02\\x00\\x01\\x00\" MULTI INCR n EXEC"
+#define READ_TRANSACTION "\"\\x01\\x00\\x02\\x00\\x01\\x00\" MULTI GET n EXEC"
 
 static void put_transaction(struct node *n, uint16_t slot, const char *words)
 {
@@ -309,6 +311,36 @@ static void test_link_transaction_without_a_right_is_rejected(void **state)
     run(n->b, "ACL SETUSER app +incr -multi", OK);
     expect_transaction(n, "-NOPERM");
     run(n->b, "GET n", "$1\r\n1\r\n");
+}
+
+static void test_link_transaction_whose_right_ends_is_aborted(void **state)
+{
+    struct node *leader = open_leader(state);
+    struct node *n =
+        open_behind(state, leader, "ACL SETUSER app on >abc ~* +@all",
+                    "ACL SETUSER app -get");
+
+    put_transaction(n, 0, READ_TRANSACTION);
+    expect(n->a, "");
+    apply_of(n, leader, 1);
+    confirm_all(n);
+    expect_frame(n->a, LINK_REPLY, OK QUEUED "-EXECABORT ");
+}
+
+static void test_link_transaction_is_shown_like_its_commands(void **state)
+{
+    struct node *n = open_link(open_leader(state));
+    const struct buffer *lines = session_output(n->b->session);
+
+    put_kind(n, LINK_REQUEST, 0, "HELLO 3");
+    expect_frame(n->a, LINK_REPLY, "%");
+    run(n->b, "MONITOR", OK);
+    put_transaction(n, 0, READ_TRANSACTION);
+    confirm_all(n);
+    expect_frame(n->a, LINK_REPLY, OK QUEUED "*1\r\n_\r\n");
+    assert_non_null(memmem(buffer_data(lines), buffer_size(lines),
+                           "\"GET\" \"n\"", strlen("\"GET\" \"n\"")));
+    assert_int_equal(resp_skip(buffer_bytes(lines), 3), buffer_size(lines));
 }
 
 static void test_link_transaction_waits_during_a_pause(void **state)
@@ -603,6 +635,8 @@ int main(void)
         TEST(test_link_transaction_gets_one_reply),
         TEST(test_link_transaction_checks_its_watches),
         TEST(test_link_transaction_without_a_right_is_rejected),
+        TEST(test_link_transaction_whose_right_ends_is_aborted),
+        TEST(test_link_transaction_is_shown_like_its_commands),
         TEST(test_link_transaction_waits_during_a_pause),
         TEST(test_link_exec_far_above_the_limit_ends_its_multi),
         TEST(test_link_malformed_transaction_ends_the_link),
