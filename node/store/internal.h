@@ -139,11 +139,6 @@ int store_put(struct store *s, struct store_db *db, struct store_item **slot,
  */
 int store_restore(struct store *s, struct store_db *db,
                   struct store_item *item);
-/* In the undo of a trial: replace `old` at its position by an item with the
- * same expiry, which gets a new reference. Errors: ERR_NOMEM. */
-int store_put_back(struct store *s, struct store_db *db,
-                   struct tree_position position, struct store_item *old,
-                   struct store_item *item);
 /* Delete an item; a run only in the undo of a trial. Errors: ERR_NOMEM. */
 int store_take(struct store *s, struct store_db *db, struct store_item *item);
 /* Subtract an item that has left its tree from the hash and the counts. */

@@ -127,16 +127,6 @@ struct store_item *tree_swap(struct tree *t, struct store_item **slot,
     return old;
 }
 
-struct store_item *tree_swap_back(struct tree *t, struct tree_position p,
-                                  struct store_item *item)
-{
-    assert(p.node->newest >= item->epoch);
-    if (item->epoch < p.node->oldest) {
-        p.node->oldest = item->epoch;
-    }
-    return tree_swap(t, (struct store_item **)&p.node->keys[p.at], item);
-}
-
 struct store_item *tree_first(const struct tree *t)
 {
     const struct tree_node *n = t->root;

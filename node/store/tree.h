@@ -99,10 +99,6 @@ void tree_prefetch(const struct tree *t, const struct bytes *keys, unsigned n,
  * and returns the old one, which the caller releases. */
 struct store_item *tree_swap(struct tree *t, struct store_item **slot,
                              struct store_item *item);
-/* As tree_swap at the position of a key, for an item that may be older than the
- * one it replaces. tree_locate must have had its epoch. */
-struct store_item *tree_swap_back(struct tree *t, struct tree_position p,
-                                  struct store_item *item);
 /* Takes ownership of the item, except after an error. Its key must be new.
  * Errors: ERR_NOMEM. */
 int tree_insert(struct tree *t, struct store_item *item);

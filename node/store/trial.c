@@ -8,8 +8,7 @@
  *
  * The undo deletes the current item of each saved key and inserts the saved
  * item. These are ordinary changes, so they also restore indexes, hashes and
- * the epochs in the tree. If both items of a key have the same expiry, the
- * saved one only takes the slot of the other (store_put_back).
+ * the epochs in the tree.
  *
  * A copy of a large string (value.h) would cost its size. So a trial changes
  * the value in place, unless anything but the saved item shares it, and keeps
@@ -175,32 +174,19 @@ static int undo_item(struct store *s, struct store_db *db,
     bool has_elements = db >= elements_of(s, 0);
     struct bytes key = store_item_key(saved);
     struct kept_value *k = kept_of(s, saved);
-    bool has_existed = store_item_type(saved) != STORE_DELETED;
-    bool returns_last = k != NULL && k->item == saved;
     int rc;
 
     if (has_elements && key.size == ELEMENTS_ID_SIZE) {
         elements_undrop(db, key);
         return 0;
     }
-    if (has_elements) {
-        rc = elements_delete_item(s, db, key);
-    } else {
-        struct tree_position position;
-        struct store_item **slot =
-            tree_locate(&db->tree, key, saved->epoch, &position);
-
-        if (slot != NULL && has_existed && !returns_last &&
-            store_item_expire_ms(*slot) == store_item_expire_ms(saved)) {
-            return store_put_back(s, db, position, *slot, saved);
-        }
-        rc = slot != NULL ? store_take(s, db, *slot) : 0;
-    }
+    rc = has_elements ? elements_delete_item(s, db, key)
+                      : store_delete(s, (unsigned)(db - s->dbs), key);
     rc = rc == ERR_NOTFOUND ? 0 : rc;
-    if (rc != 0 || !has_existed) {
+    if (rc != 0 || store_item_type(saved) == STORE_DELETED) {
         return rc;
     }
-    if (returns_last) {
+    if (k != NULL && k->item == saved) {
         k->db = db;
         return 0;
     }

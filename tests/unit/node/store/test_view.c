@@ -451,6 +451,32 @@ static void run_change(struct run *r)
     }
 }
 
+/* A trial must leave no trace. It replaces most of a range of keys, and then
+ * adds keys among them, so that leaves split which have only its items. */
+static void run_trial(struct run *r)
+{
+    unsigned db = (unsigned)(model_random(&r->random) % RUN_DATABASES);
+    const struct model *m = &r->now[db];
+    size_t from = model_random(&r->random) % (m->n + 1);
+    struct checksum128 hash = store_hash(r->store);
+
+    store_trial_begin(r->store);
+    for (size_t i = from; i < m->n && i < from + TREE_WIDTH; i++) {
+        uint8_t space[MODEL_KEY_MAX + 1];
+        struct bytes key = {space, m->pairs[i].key_size};
+        uint64_t what = model_random(&r->random) % 32;
+
+        memcpy(space, m->pairs[i].key, key.size);
+        assert_int_equal(store_set(r->store, db, key, key, 0, what == 0), 0);
+        if (what > 1) {
+            space[key.size++] = 0;
+            assert_int_equal(store_set(r->store, db, key, key, 0, 0), 0);
+        }
+    }
+    assert_int_equal(store_trial_undo(r->store), 0);
+    assert_true(checksum128_equal(store_hash(r->store), hash));
+}
+
 /* Whether the view has shown all items. */
 static bool run_is_done(struct run *r)
 {
@@ -496,6 +522,9 @@ static void run_one_view(struct run *r)
     while (!run_is_done(r) && !(early && n_slices == 3)) {
         for (unsigned i = 0; i < changes; i++) {
             run_change(r);
+        }
+        if (n_slices % 4 == 0) {
+            run_trial(r);
         }
         run_read(r);
         n_slices++;
