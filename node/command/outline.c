@@ -17,7 +17,10 @@ static unsigned traits_of(const struct command *c)
     }
     switch (c->code) {
     case COMMAND_CODE_APPEND:
+    case COMMAND_CODE_BITFIELD:
     case COMMAND_CODE_MOVE:
+    case COMMAND_CODE_SETBIT:
+    case COMMAND_CODE_SETRANGE:
         return OUTLINE_REWRITES;
     case COMMAND_CODE_DEL:
     case COMMAND_CODE_LTRIM:

@@ -451,10 +451,11 @@ static void test_transaction_is_short_only_with_plain_commands(void **state)
     static const char *const plain[] = {"SADD s a",   "LPUSH q a", "EXPIRE k 9",
                                         "SET k v NX", "ZREM z a",  "DEL a b"};
     static const char *const costly[] = {
-        "GET k",          "LRANGE q 0 -1",  "SET k v GET", "LPOP q",
-        "RPOPLPUSH a b",  "LREM q 0 a",     "APPEND k v",  "MOVE k 1",
-        "SETRANGE k 9 v", "COPY a b",       "PFADD h a",   "PUBLISH c m",
-        "FLUSHALL",       "SUNIONSTORE a b"};
+        "GET k", "LRANGE q 0 -1", "SET k v GET", "LPOP q", "RPOPLPUSH a b",
+        "LREM q 0 a", "APPEND k v", "MOVE k 1", "SETRANGE k 9 v", "COPY a b",
+        "PFADD h a", "PUBLISH c m", "FLUSHALL", "SUNIONSTORE a b",
+        /* These add nothing, but each copies a large string that is shared. */
+        "SETRANGE k 0 v", "SETBIT k 7 1", "BITFIELD k SET u1 0 1"};
     struct fixture *f = *state;
 
     for (size_t i = 0; i < sizeof plain / sizeof *plain; i++) {
