@@ -393,6 +393,30 @@ static void test_script_image_has_lines_but_no_garbage(void **state)
     buffer_close(&source);
 }
 
+/* The bytecode of each nested function repeats the name of an upvalue. */
+static void test_script_with_huge_bytecode_runs_as_compiled(void **state)
+{
+    enum { DEPTH = 60, NAME_BYTES = SCRIPT_SOURCE_MAX / 8 };
+    static char name[NAME_BYTES + 1];
+    struct host *h = *state;
+    struct buffer source = {0};
+
+    memset(name, 'n', NAME_BYTES);
+    buffer_printf(&source, "local %s local f = ", name);
+    for (int i = 0; i < DEPTH; i++) {
+        buffer_printf(&source, "function() return ");
+    }
+    buffer_printf(&source, "%s", name);
+    for (int i = 0; i < DEPTH; i++) {
+        buffer_printf(&source, " end");
+    }
+    buffer_printf(&source, " return 7%c", '\0');
+    /* Reading a byte of source or bytecode counts as an instruction. */
+    h->callbacks.instructions_max = SCRIPT_SOURCE_MAX;
+    check(h, (const char *)buffer_data(&source), SCRIPT_DONE, ":7");
+    buffer_close(&source);
+}
+
 /* ---- the C stack ---- */
 
 static const char *const deep[][2] = {
@@ -468,6 +492,7 @@ int main(void)
         TEST(test_script_images_are_bounded_and_evicted_by_use),
         TEST(test_script_that_has_not_run_has_no_image),
         TEST(test_script_image_has_lines_but_no_garbage),
+        TEST(test_script_with_huge_bytecode_runs_as_compiled),
         TEST(test_script_deep_recursion_fits_the_stack),
     };
 
