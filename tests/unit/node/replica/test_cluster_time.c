@@ -130,6 +130,22 @@ static void test_cluster_time_rewind_needs_samples_of_its_term(void **state)
     assert_true(cluster_time_is_far_before(s.r, true_ms() + HOUR_MS));
 }
 
+/* All clocks step ahead, and the leader's falls back before it has a new sample
+ * of node 3. */
+static void test_cluster_time_rewind_ignores_sample_before_step(void **state)
+{
+    (void)state;
+    open_node(3, 0);
+    harness_lead(&s);
+    assert_false(cluster_time_is_far_before(s.r, true_ms()));
+    answer(3, 0, 0);
+    answer(2, HOUR_MS, 0);
+    assert_false(cluster_time_is_far_before(s.r, true_ms() + HOUR_MS));
+    answer(2, HOUR_MS, 0);
+    answer(3, HOUR_MS, 0);
+    assert_false(cluster_time_is_far_before(s.r, true_ms() + HOUR_MS));
+}
+
 static void propose(const char *line)
 {
     assert_int_equal(propose_line(s.leader, line, leader_clock(s.leader)), 0);
@@ -208,6 +224,7 @@ int main(void)
         TEST(test_cluster_time_agreed_by_a_voter_is_adopted),
         TEST(test_cluster_time_unknown_delays_writes),
         TEST(test_cluster_time_rewind_needs_samples_of_its_term),
+        TEST(test_cluster_time_rewind_ignores_sample_before_step),
         TEST(test_cluster_time_rewind_keeps_the_order_of_writes),
         TEST(test_cluster_time_rewind_waits_for_level_5),
         TEST(test_cluster_time_step_of_own_clock_delays_writes),
