@@ -1,8 +1,9 @@
 /* Lets the reads of a pipeline share the request of the first one.
  *
  * A read is attached only before the barrier's round for that request starts,
- * so the round confirms it too. It runs right after that request. Whatever must
- * treat it singly, such as a later write or an error, detaches it first. */
+ * so the round confirms it too, and only if both have the same time limit. It
+ * runs right after that request. Whatever must treat it singly, such as a later
+ * write or an error, detaches it first. */
 #include "node/session/request.h"
 
 #include "node/session/core.h"
@@ -20,6 +21,7 @@ bool request_attach(struct session *session, const struct command *command,
 
     if (r == NULL || r->state != REQUEST_ASKED || r->handler != NULL ||
         r->asked_round != replica_read_round(r->core->replica) ||
+        r->arrived_ms != session->used_ms ||
         r == session->requests.last_costed || r->db != session->db ||
         r->resp3 != session->resp3 || r->user != session->user ||
         r->drops_reply || session_drops_reply(session) ||

@@ -181,6 +181,57 @@ static void test_attached_only_voter_reads_at_once(void **state)
     expect(n->a, W);
 }
 
+static void test_attached_only_voter_reads_singly_at_a_limit(void **state)
+{
+    struct node *n = open_filled(state);
+    struct buffer *output = session_output(n->a->session);
+
+    run(n->b, "SETRANGE large 1100000 x", ":1100001\r\n");
+    n->replica.alone_clock_ms = n->replica.machine->clock_ms;
+    together(n->a, "GET large", "GET k");
+    assert_int_equal(n->replica.n_reads, 1);
+    confirm(n, 0);
+    assert_in_range(buffer_size(output), 1100001, 1100100);
+    buffer_clear(output);
+    pass(n, SERVICE_RETRY_MS);
+    expect(n->a, V);
+}
+
+static void test_attached_only_voter_keeps_watches_and_rights(void **state)
+{
+    struct node *n = open_filled(state);
+    unsigned n_reads;
+
+    run(n->b, "ACL SETUSER app on >abc ~* +@all", OK);
+    run(n->a, "AUTH app abc", OK);
+    run(n->a, "WATCH k", OK);
+    n->replica.alone_clock_ms = n->replica.machine->clock_ms;
+    n_reads = n->replica.n_reads;
+    say(n->a, "GET k", V);
+    run(n->b, "SET k w", OK);
+    say(n->a, "GET k", W);
+    assert_int_equal(n->replica.n_reads, n_reads);
+    multi(n->a, "SET k v");
+    run(n->a, "EXEC", BROKEN);
+    run(n->b, "ACL SETUSER app -get", OK);
+    submit(n->a, "GET k");
+    expect_prefix(n->a, "-NOPERM ");
+}
+
+static void test_attached_is_no_read_with_a_later_time_limit(void **state)
+{
+    struct node *n = open_filled(state);
+
+    submit(n->a, "GET k");
+    pass(n, TIMEOUT_MS - 1);
+    submit(n->a, "GET k");
+    pass(n, 1);
+    pass(n, 0);
+    expect(n->a, UNCONFIRMED);
+    settle(n);
+    expect(n->a, V);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -194,6 +245,9 @@ int main(void)
         TEST(test_attached_read_ends_with_its_right),
         TEST(test_attached_is_no_tracked_read),
         TEST(test_attached_only_voter_reads_at_once),
+        TEST(test_attached_only_voter_reads_singly_at_a_limit),
+        TEST(test_attached_only_voter_keeps_watches_and_rights),
+        TEST(test_attached_is_no_read_with_a_later_time_limit),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
