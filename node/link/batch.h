@@ -33,5 +33,8 @@ void batch_submit(struct session *session, const struct bytes *argv);
  * run singly. argv is borrowed. */
 bool batch_join(struct session *session, const struct command *c, uint32_t argc,
                 const struct bytes *argv);
+/* Call before a session is closed. A single write begins when it arrives, so a
+ * batch that waits only for the next loop iteration must not be dropped. */
+void batch_end_session(struct session *session);
 
 #endif

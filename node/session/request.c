@@ -295,7 +295,8 @@ void request_begin_write(struct request *r, uint64_t cost)
     q->replies_cost += cost;
     q->n_writes++;
     /* The commands of a batch are small, so their mean will do. */
-    q->written_max = number_max(q->written_max, r->bytes / (1 + r->n_more));
+    q->written_max =
+        number_max(q->written_max, r->bytes / request_n_commands(r));
 }
 
 void request_set_wrote(struct session *session)
@@ -509,7 +510,7 @@ void request_expire(struct request *r)
     bool led = s->replica != NULL && (replica_is_leader(s->replica) ||
                                       replica_leader(s->replica) != 0);
     r->expired = true;
-    s->stats.n_clusterdown++;
+    s->stats.n_clusterdown += request_n_commands(r);
     if (r->kind == REQUEST_READ && r->readonly &&
         s->options.stale_read_max_ms > 0) {
         if (s->requests.fresh) {

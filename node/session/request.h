@@ -264,6 +264,11 @@ void request_count(struct request *r, uint64_t bytes);
 /* Count one more command (sign 1) or one fewer (-1) of this size in r. For all
  * limits, it counts as a request. */
 void request_count_more(struct request *r, int sign, uint64_t bytes);
+/* How many commands get the result of r. Attached reads get their own. */
+static inline uint32_t request_n_commands(const struct request *r)
+{
+    return r->kind == REQUEST_WRITE ? 1 + r->n_more : 1;
+}
 /* Let a new request begin in request order, and activate its session. */
 void request_line_up(struct request *r);
 /* Record that r, the session's `unstarted` request, has begun, so that the

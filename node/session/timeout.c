@@ -73,7 +73,7 @@ static void expire(struct request *r)
     }
     (void)forward_remove(s, r->write_id);
     request_set_expired(r);
-    s->stats.n_unknown++;
+    s->stats.n_unknown += request_n_commands(r);
     if (r->session != NULL) {
         session_refuse_reads_before(r);
     }

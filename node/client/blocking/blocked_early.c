@@ -126,8 +126,8 @@ bool blocked_early_added(struct core *s, const struct write *w,
                          const struct proposal *p)
 {
     struct scan scan = {.core = s, .db = p->db};
-    /* No request follows a batch closely, so wrongly assuming that it wakes a
-     * client costs little. */
+    /* No request of a gateway follows its batch closely, and a direct client
+     * never waits for pops. So wrongly assuming a wake-up costs little. */
     size_t bytes_max =
         p->transaction.is_batch ? SERVICE_SMALL_BYTES : EXAMINED_BYTES_MAX;
     struct proposal decoded;

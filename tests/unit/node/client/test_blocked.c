@@ -534,6 +534,7 @@ static void test_blocked_equal_pops_time_out_together(void **state)
     together(n->a, POPS);
     pass(n, TIMEOUT_MS);
     expect(n->a, LATE LATE LATE);
+    assert_int_equal(stats_of(n).n_unknown, 3);
     settle(n);
     run(n->b, "LLEN l", ":3\r\n");
 }
@@ -551,6 +552,28 @@ static void test_blocked_refused_equal_pops_go_singly(void **state)
     pass(n, BLOCKED_RETRY_MS);
     settle(n);
     expect(n->a, POPPED("l", "1") POPPED("l", "2") POPPED("l", "3"));
+}
+
+static void test_blocked_equal_pops_survive_a_failover(void **state)
+{
+    struct node *n = open_unlimited(state);
+    unsigned n_entries;
+
+    submit(n->a, "HELLO 3");
+    expect_prefix(n->a, "%");
+    run(n->b, "RPUSH l 1 2 x", ":3\r\n");
+    run(n->b, "WATCH l", OK);
+    elect(n, 2);
+    together(n->a, POPS);
+    assert_int_equal(count_frames(n, WIRE_FORWARD), 1);
+    elect(n, 1);
+    n_entries = n->replica.n_entries;
+    apply_barrier(n, 7);
+    settle(n);
+    assert_int_equal(n->replica.n_entries, n_entries + 1);
+    expect(n->a, POPPED("l", "1") POPPED("l", "2") POPPED("l", "x"));
+    multi(n->b, "SET k v");
+    run(n->b, "EXEC", BROKEN);
 }
 
 static void test_blocked_unqueued_pop_survives_a_failover(void **state)
@@ -1008,6 +1031,7 @@ int main(void)
         TEST(test_blocked_equal_pops_without_client_are_undone),
         TEST(test_blocked_equal_pops_time_out_together),
         TEST(test_blocked_refused_equal_pops_go_singly),
+        TEST(test_blocked_equal_pops_survive_a_failover),
         TEST(test_blocked_unqueued_pop_survives_a_failover),
         TEST(test_blocked_unqueued_pop_ends_with_its_right),
         TEST(test_blocked_timeouts_end_in_their_order),

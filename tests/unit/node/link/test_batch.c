@@ -94,6 +94,66 @@ static void test_batch_is_not_formed_where_it_would_show(void **state)
     }
 }
 
+static void test_batch_breaks_the_watch_of_another_client(void **state)
+{
+    struct node *n = open_pipelining(state);
+
+    run(n->b, "WATCH k", OK);
+    multi(n->b, "SET k x");
+    together(n->a, "INCR n", "SET k w", "INCR n", "INCR n");
+    assert_int_equal(n_unapplied(n), 1);
+    settle(n);
+    run(n->b, "EXEC", BROKEN);
+}
+
+static void test_batch_timeout_counts_each_reply(void **state)
+{
+    for (unsigned is_sent = 0; is_sent < 2; is_sent++) {
+        struct node *n = open_pipelining(state);
+
+        elect(n, is_sent ? 2 : 0);
+        together(n->a, INCRS);
+        pass(n, TIMEOUT_MS + 1);
+        expect_prefix(n->a, is_sent ? "-UNKNOWN " : "-CLUSTERDOWN ");
+        assert_int_equal(stats_of(n).n_unknown, is_sent ? 4 : 0);
+        assert_int_equal(stats_of(n).n_clusterdown, is_sent ? 0 : 4);
+    }
+}
+
+/* Its replies are too large only together. */
+static void test_batch_of_a_full_session_is_answered(void **state)
+{
+    struct node *n = open_pipelining(state);
+    struct request *r;
+
+    service_hold(n->service);
+    for (int i = 0; i < 32; i++) {
+        submit(n->a, "INCR k");
+    }
+    service_release(n->service);
+    r = session_first(n->a->session);
+    request_count(r, UINT64_MAX / 4);
+    apply(n, 1);
+    expect_prefix(n->a, "-ERR value is not an integer");
+}
+
+static void test_batch_of_a_client_that_leaves_a_busy_node_runs(void **state)
+{
+    struct node *n = open_pipelining(state);
+
+    core_charge_work(service_core(n->service), SERVICE_STEP_BUDGET);
+    service_hold(n->service);
+    for (int i = 0; i < 100; i++) {
+        submit(n->a, "INCR n");
+    }
+    service_release(n->service);
+    hang_up(n->a);
+    assert_int_equal(n_unapplied(n), 1);
+    pass(n, 1);
+    settle(n);
+    run(n->b, "GET n", "$3\r\n100\r\n");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -101,6 +161,10 @@ int main(void)
         TEST(test_batch_refusal_answers_each_command),
         TEST(test_batch_survives_a_failover),
         TEST(test_batch_is_not_formed_where_it_would_show),
+        TEST(test_batch_breaks_the_watch_of_another_client),
+        TEST(test_batch_timeout_counts_each_reply),
+        TEST(test_batch_of_a_full_session_is_answered),
+        TEST(test_batch_of_a_client_that_leaves_a_busy_node_runs),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
