@@ -69,7 +69,8 @@ class Page(unittest.TestCase):
 
     def test_frozen_follower_is_silent_and_lags(self):
         self.cluster.node(self.other).freeze()
-        self.cluster.call(self.leader, *['SET a 1'] * 50)
+        for _ in range(50):  # a pipeline would be one entry
+            self.cluster.call(self.leader, 'SET a 1')
         until(lambda: self.cluster.member(self.other, self.follower)['state'] != 'ready')
         until(lambda: self.cluster.member(self.other, self.follower)['lag'] >= 50)
 
