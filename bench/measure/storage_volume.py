@@ -117,5 +117,6 @@ through a gateway. Each server is measured once.
 clients sends 16 writes at once, and then pauses for about 50 ms.
 It lasts {" or ".join(f"{n:.0f}" for n in lengths)} s, with any snapshots and rewrites of the AOF \
 that it causes.
+On the faster volume, the shared cores limit ConcordKV, and Redis varies widely between runs.
 
 {tables(r)}'''
