@@ -443,8 +443,7 @@ static bool may_take_job(const struct command *c, bool is_in_multi)
     return (c->flags & (COMMAND_TAKES | COMMAND_MOVES | COMMAND_DRAINS |
                         COMMAND_TRIAL)) != 0 ||
            c->code == COMMAND_CODE_ONCE ||
-           (is_in_multi &&
-            (c->code == COMMAND_CODE_LTRIM || c->code == COMMAND_CODE_DEL));
+           (is_in_multi && (c->flags & COMMAND_DISCARDS) != 0);
 }
 
 static void classify(struct call_context *x, struct call *call, uint32_t argc,

@@ -8,7 +8,7 @@
 enum { REFUSED_MAX = 100 /* as on a node */, LOG_MS = 1000 };
 
 #define NOAUTH "NOAUTH Authentication required."
-#define NOAUTH_EXEC "EXECABORT Transaction discarded because of: " NOAUTH
+#define NOAUTH_EXEC COMMAND_ERROR_ABORTED NOAUTH
 #define TOO_MANY "-NOAUTH too many requests without a login\r\n"
 
 bool gate_is_closed(const struct caller *c)

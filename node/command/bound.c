@@ -444,7 +444,7 @@ static bool is_small_command(const struct proposal *p)
     struct command_effects e;
 
     if (o->growth.bytes + o->growth.n_copies > 0 ||
-        (o->traits & OUTLINE_REWRITES) != 0) {
+        (o->flags & COMMAND_REWRITES) != 0) {
         return false;
     }
     if ((o->traits & OUTLINE_RETURNS) == 0) {

@@ -7,27 +7,10 @@
 #include "util/memory.h"
 #include "util/number.h"
 
-/* The traits that do not depend on the arguments. */
-static unsigned traits_of(const struct command *c)
+static bool takes_job(const struct command *c)
 {
-    if ((c->flags & (COMMAND_TAKES | COMMAND_MOVES | COMMAND_DRAINS)) != 0) {
-        return (c->categories & (CATEGORY_LIST | CATEGORY_STREAM)) != 0
-                   ? OUTLINE_REMOVES | OUTLINE_TAKES_JOB
-                   : OUTLINE_REMOVES;
-    }
-    switch (c->code) {
-    case COMMAND_CODE_APPEND:
-    case COMMAND_CODE_BITFIELD:
-    case COMMAND_CODE_MOVE:
-    case COMMAND_CODE_SETBIT:
-    case COMMAND_CODE_SETRANGE:
-        return OUTLINE_REWRITES;
-    case COMMAND_CODE_DEL:
-    case COMMAND_CODE_LTRIM:
-        return OUTLINE_REMOVES;
-    default:
-        return 0;
-    }
+    return (c->flags & (COMMAND_TAKES | COMMAND_MOVES | COMMAND_DRAINS)) != 0 &&
+           (c->categories & (CATEGORY_LIST | CATEGORY_STREAM)) != 0;
 }
 
 /* A single long string is no reason to pause: copying it is one step. */
@@ -45,7 +28,8 @@ void outline_add(struct outline *o, const struct command *c, uint32_t argc,
 {
     struct command_effects e = command_effects(c, argc, argv);
 
-    o->traits |= traits_of(c) | (e.is_long ? OUTLINE_SCANS : 0) |
+    o->traits |= (takes_job(c) ? OUTLINE_TAKES_JOB : 0) |
+                 (e.is_long ? OUTLINE_SCANS : 0) |
                  (e.reply != COMMAND_REPLY_SMALL ? OUTLINE_RETURNS : 0) |
                  (is_large(c, argc, size) ? OUTLINE_IS_LARGE : 0);
     o->growth.bytes =
@@ -86,10 +70,10 @@ int outline_read(struct outline *o, const struct command *c, uint32_t argc,
 
 bool outline_is_plain(const struct outline *o)
 {
-    return (o->traits & (OUTLINE_SCANS | OUTLINE_RETURNS | OUTLINE_REWRITES)) ==
-               0 &&
-           (o->flags & (COMMAND_READ | COMMAND_MOVES | COMMAND_NO_TRIAL |
-                        COMMAND_IMPORTS | COMMAND_REVISES)) == 0 &&
+    return (o->traits & (OUTLINE_SCANS | OUTLINE_RETURNS)) == 0 &&
+           (o->flags &
+            (COMMAND_READ | COMMAND_MOVES | COMMAND_NO_TRIAL | COMMAND_IMPORTS |
+             COMMAND_REVISES | COMMAND_REWRITES)) == 0 &&
            (o->categories & CATEGORY_HYPERLOGLOG) == 0 &&
            o->growth.bytes + o->growth.n_copies == 0;
 }

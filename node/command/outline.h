@@ -14,10 +14,7 @@ enum outline_trait {
     OUTLINE_SCANS = 1,    /* see command_effects.is_long */
     OUTLINE_IS_LARGE = 2, /* its arguments alone may take long */
     OUTLINE_RETURNS = 4,  /* its reply may have stored data */
-    OUTLINE_REWRITES = 8, /* it may copy the value of its key */
-    OUTLINE_REMOVES =
-        16, /* it takes or delivers elements, or is LTRIM or DEL */
-    OUTLINE_TAKES_JOB = 32 /* it takes or delivers from a list or stream */
+    OUTLINE_TAKES_JOB = 8 /* it takes or delivers from a list or stream */
 };
 
 /* Zeroed: no commands. */

@@ -1,4 +1,4 @@
-/* Runs several requests of one client as one write, with one log entry.
+/* Runs several requests of a gateway's client as one write, with one log entry.
  *
  * A gateway sends its batch as LINK_BATCH. The requests also share the reply
  * that the cluster stores for a failover (node/command/stamp.h), which includes
@@ -13,11 +13,6 @@
  * - An error or +DECLINED. Nothing has run, and the gateway sends the requests
  * singly. So each gets its own refusal, as when the memory or a disk is full.
  *
- * For a direct client, the node collects the writes of a pipeline. Its later
- * writes do not wait for that batch, so the batch cannot be repeated singly. It
- * therefore takes only commands that the leader refuses alike: short writes of
- * the default user that add data. Each gets the error of its batch.
- *
  * Thread: the loop. */
 #ifndef NODE_LINK_BATCH_H
 #define NODE_LINK_BATCH_H
@@ -29,12 +24,5 @@ bool batch_is_valid(uint32_t argc, const struct bytes *argv);
 /* Call it between service_hold and service_release. argv is borrowed, and
  * valid. */
 void batch_submit(struct session *session, const struct bytes *argv);
-/* Add a checked write of a direct client to a batch. Returns false if it must
- * run singly. argv is borrowed. */
-bool batch_join(struct session *session, const struct command *c, uint32_t argc,
-                const struct bytes *argv);
-/* Call before a session is closed. A single write begins when it arrives, so a
- * batch that waits only for the next loop iteration must not be dropped. */
-void batch_end_session(struct session *session);
 
 #endif

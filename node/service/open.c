@@ -7,7 +7,7 @@
 
 #include "node/client/client.h"
 #include "node/client/commands/login.h"
-#include "node/link/batch.h"
+#include "node/link/direct_batch.h"
 #include "node/link/gateway_client.h"
 #include "node/session/advance.h"
 
@@ -208,7 +208,7 @@ void session_close(struct session *session)
         gateway_clients_close(session);
     }
     blocked_end_session(session);
-    batch_end_session(session);
+    direct_batch_end_session(session);
     session_drop_requests(session);
     session_kill(session); /* so that no more messages are sent to it */
     tracking_end(session);

@@ -23,7 +23,7 @@
 #include "node/client/commands/client_list.h"
 #include "node/command/key_slot.h"
 #include "node/resp/resp.h"
-#include "node/link/batch.h"
+#include "node/link/direct_batch.h"
 #include "node/link/gateway_client.h"
 #include "node/session/advance.h"
 #include "node/session/errors.h"
@@ -300,7 +300,7 @@ static void submit_plain(struct session *session, const struct command *command,
         (request_attach(session, command, argc, argv) ||
          session_read_at_once(session, command, argc, argv))) {
         s->stats.n_reads++;
-    } else if (write && batch_join(session, command, argc, argv)) {
+    } else if (write && direct_batch_join(session, command, argc, argv)) {
         s->stats.n_writes++;
     } else {
         submit_queued(session, command, write, argc, argv);

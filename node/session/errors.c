@@ -3,6 +3,7 @@
 #include <stdbool.h>
 #include <string.h>
 
+#include "node/command/command.h"
 #include "node/resp/resp.h"
 
 /* Copy the first word of an error reply to `out`, or "ERR" if no space follows
@@ -35,7 +36,7 @@ static bool is_refusal(struct bytes error)
         "-OOM ",
         "-READONLY ",
         "-TRYAGAIN ",
-        "-EXECABORT Transaction discarded because of: OOM ",
+        ("-" COMMAND_ERROR_ABORTED "OOM "),
         "-CLUSTERDOWN the leader has not taken ",
         "-ERR the write needs a feature level ",
         "-ERR the write was refused"};

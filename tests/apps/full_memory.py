@@ -255,8 +255,12 @@ class FullMemory(Case):
 
     def test_batch_pop_admits_a_pipeline_of_records(self):
         self.node.call('RPUSH', 'todo', *range(2000))
+        for key in 'deleted', 'unlinked':
+            self.node.call('RPUSH', key, *range(1000))
         self.fill_memory()
-        for pop in ('LRANGE todo 0 999', 'LTRIM todo 1000 -1'), ('LMPOP 1 todo LEFT COUNT 1000',):
+        for pop in (['LRANGE todo 0 999', 'LTRIM todo 1000 -1'], ['LMPOP 1 todo LEFT COUNT 1000'],
+                    ['LRANGE deleted 0 -1', 'DEL deleted'],
+                    ['LRANGE unlinked 0 -1', 'UNLINK unlinked']):
             client = redis.Redis.from_url(self.url)
             popping, records = client.pipeline(), client.pipeline(transaction=False)
             for line in pop:

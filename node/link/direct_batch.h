@@ -1,0 +1,22 @@
+/* Collects the writes of a direct client's pipeline in one log entry.
+ *
+ * The client's later writes do not wait for that batch, so the batch cannot be
+ * repeated singly. It therefore takes only commands that the leader refuses
+ * alike: short writes of the default user that add data. Each gets the error of
+ * its batch.
+ *
+ * Thread: the loop. */
+#ifndef NODE_LINK_DIRECT_BATCH_H
+#define NODE_LINK_DIRECT_BATCH_H
+
+#include "node/session/session.h"
+
+/* Add a checked write of a direct client to a batch. Returns false if it must
+ * run singly. argv is borrowed. */
+bool direct_batch_join(struct session *session, const struct command *c,
+                       uint32_t argc, const struct bytes *argv);
+/* Call before a session is closed. A single write begins when it arrives, so a
+ * batch that waits only for the next loop iteration must not be dropped. */
+void direct_batch_end_session(struct session *session);
+
+#endif
