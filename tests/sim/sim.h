@@ -148,6 +148,8 @@ struct sim_node {
     uint64_t written_seen;             /* bytes of its log that were charged */
     uint64_t step_at_us; /* its paused entry continues no earlier */
     bool was_in_entry;   /* after its last event */
+    /* When its unapplied entries become an overload; 0: it has none. */
+    uint64_t backlog_due_us;
     bool opening;
     bool inside; /* its code runs right now */
     uint64_t lifetime;
@@ -602,6 +604,7 @@ struct sim {
     struct sim_greeting *greetings; /* sim_transport.c */
     struct list guests;             /* sim_guest.h */
     uint64_t long_write_us;         /* sim_overload.h; 0: there has been none */
+    uint64_t backlog_us; /* when a node was last past its backlog_due_us */
     uint64_t n_acknowledged;
     uint64_t n_crashes;
     bool failed;

@@ -12,6 +12,7 @@
 
 #include "node/replica/inspect.h"
 #include "node/replica/state.h"
+#include "node/session/intake.h"
 
 /* Less work than this counts as none, to save events. */
 enum { WORK_US_MIN = 200 };
@@ -137,10 +138,19 @@ void sim_node_stepped(struct sim_node *n)
 
 void sim_node_watch_entry(struct sim_node *n)
 {
+    uint64_t now_us = n->sim->clock.now_us;
+
     if (n->was_in_entry && replica_is_loading(n->replica)) {
         COVER(install_in_entry);
     }
     n->was_in_entry = sim_node_is_in_entry(n);
+    if (n->replica == NULL || machine_is_committed(n->replica->machine)) {
+        n->backlog_due_us = 0;
+    } else if (n->backlog_due_us == 0) {
+        n->backlog_due_us = now_us + INTAKE_OVERLOAD_MS * UINT64_C(1000);
+    } else if (now_us >= n->backlog_due_us) {
+        n->sim->backlog_us = now_us;
+    }
 }
 
 void sim_node_charge(struct sim_node *n)

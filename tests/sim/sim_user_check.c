@@ -121,13 +121,15 @@ static bool is_recalled(const struct sim_user *u, struct bytes reply)
 }
 
 /* In an overload, the requests of a user that has given up are dropped. Writes
- * wait that long behind slow ones, or for space on the leader's disk. */
+ * wait that long behind slow ones, or for space on the leader's disk. Reads
+ * wait for a backlog of entries whose steps the simulator slows. */
 static bool is_dropped(const struct sim_user *u, struct bytes reply)
 {
     const struct sim *sim = u->owner->sim;
 
     return u->state == USER_GAVE_UP &&
-           (sim->long_write_us > 0 || sim->faults.n_refusing > 0) &&
+           (sim->long_write_us > 0 || sim->faults.n_refusing > 0 ||
+            sim->backlog_us > u->steps[0].sent.us) &&
            bytes_starts(reply, bytes_of("-BUSY the node is overloaded"));
 }
 
