@@ -3,7 +3,7 @@ project(concordkv VERSION 1.3.0 LANGUAGES C
         DESCRIPTION "Raft-replicated key/value cluster with an enhanced WAL")
 # Empty in a release. The library's file name, and its packages for pkg-config
 # and CMake, have only the numbers.
-set(CONCORDKV_VERSION_SUFFIX "-dev")
+set(CONCORDKV_VERSION_SUFFIX "")
 
 # Inside another project, only the library is built, with that project's build
 # type and flags, and every name of a target or a cache entry has a prefix.

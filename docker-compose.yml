@@ -8,7 +8,7 @@
 # There is no password, so the ports are open to this machine only.
 
 x-concordkv: &concordkv
-  image: &image ${CONCORDKV_IMAGE:-concordkv:1.3.0-dev}
+  image: &image ${CONCORDKV_IMAGE:-concordkv:1.3.0}
   depends_on: [image]
   read_only: true
   cap_drop: [ALL]

@@ -22,7 +22,7 @@ spec:
         - name: gateway
           # A sidecar: it starts before the application, and stops after it.
           restartPolicy: Always
-          image: concordkv:1.3.0-dev
+          image: concordkv:1.3.0
           command:
             - sh
             - -c
