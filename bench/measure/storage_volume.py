@@ -25,7 +25,8 @@ TITLE = 'A slow volume'
 GROUP = Path('/sys/fs/cgroup/blkio/concordkv-bench')
 IOPS, VOLUME_BYTES, SLOW_MB_S = 3000, 5 * 2**30, 40
 BULK_SHARE, REST_SHARE = 25 / 60, 8 / 60  # of the time of the steady load
-FIELDS = {'rate': 'bulk writes per second', 'p99': 'steady load, p99 in ms'}
+FIELDS = {'rate': 'bulk writes per second; higher is better',
+          'p99': 'steady load, p99 in ms; lower is better'}
 
 
 def prepare(args: argparse.Namespace) -> None:
@@ -99,11 +100,11 @@ def rows(r: Results) -> list[str]:
 
 
 def tables(r: Results) -> str:
-    return table(('volume', 'ConcordKV', 'Redis', 'ratio'),
-                 [(f'{row}, {r.values(row, "keys")[-1]:,.0f} keys: {title}',
-                   *map(arrow, (r.values(row, field), r.values(row, field, REDIS),
-                                r.ratios(row, field))))
-                  for field, title in FIELDS.items() for row in rows(r)])
+    return ''.join(table((title, 'ConcordKV', 'Redis', 'ratio'),
+                         [(f'{row}, {r.values(row, "keys")[-1]:,.0f} keys',
+                           *map(arrow, (r.values(row, field), r.values(row, field, REDIS),
+                                        r.ratios(row, field)))) for row in rows(r)])
+                   for field, title in FIELDS.items())
 
 
 def text(r: Results) -> str:
