@@ -17,7 +17,7 @@ from pathlib import Path
 from testbed import Cluster, Connection, Gateway, Node, Redis, Refusal, expect, until
 
 MIB = 1 << 20
-SHARE = 0.3  # docs/STORAGE.md states it
+SHARE = 0.3  # docs/reference/DISKS.md states it
 RETRY_S = 5  # of a snapshot that had no space; docs/reference/DISKS.md states it
 KEY_BYTES = 64 + 8  # what a key counts in addition to its value
 UNSHARE = ['unshare', '--map-root-user', '--mount']

@@ -101,7 +101,7 @@ static uint64_t share_bytes(const struct sim_space *s, unsigned id)
     return v->is_hogged ? 0 : bytes / n_sharing(s, id);
 }
 
-/* PRODUCTION.md advises four times the data. STORAGE.md promises 30% of a
+/* PRODUCTION.md advises four times the data. DISKS.md promises 30% of a
  * volume that the node can measure. */
 uint64_t space_data_max(const struct sim_space *s, unsigned id)
 {
