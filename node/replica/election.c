@@ -33,11 +33,11 @@ static void begin_delay(struct replica *r)
 {
     struct election *e = &r->election;
     uint64_t now_ms = replica_now(r), write_ms = election_write_ms(r);
-    uint64_t ms = number_min(2 * write_ms + e->backoff_ms, delay_ms_max(r));
+    uint64_t voters_ms = number_min(2 * write_ms, delay_ms_max(r));
+    uint64_t ms = voters_ms + e->backoff_ms;
 
     e->delayed_until_ms = now_ms + ms;
-    e->pending_until_ms =
-        now_ms + number_min(2 * write_ms + e->backoff_ms / 4, ms);
+    e->pending_until_ms = now_ms + voters_ms + e->backoff_ms / 4;
     if (ms >= r->options.election_timeout_ms) {
         node_io_event(&r->io, EVENT_INFO,
                       "election_extended term=%llu write_ms=%llu delay_ms=%llu",

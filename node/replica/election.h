@@ -8,7 +8,8 @@
  *   - then for twice the time of that write, since the others may be as slow;
  *   - and for a random backoff, which doubles with each term that has failed.
  *
- * The last two together are at most ELECTION_DELAY_TIMEOUTS election timeouts.
+ * Each of the last two is at most ELECTION_DELAY_TIMEOUTS election timeouts. A
+ * limit on their sum would cut off the random part, and votes would stay split.
  * A node that has voted also ignores pre-votes, but only for a quarter of the
  * backoff. Otherwise the longest backoff would release all candidates at once.
  *

@@ -9,6 +9,7 @@
 
 #include "raftlog/internal.h"
 #include "tests/lib/harness.h"
+#include "util/number.h"
 
 enum {
     TIMEOUT_MS = 300,
@@ -25,7 +26,7 @@ static uint64_t await_request(void)
     harness_settle(&s);
     harness_clear_sent(&s);
     while (harness_count(&s, 2, WIRE_REQUEST_VOTE) == 0) {
-        assert_true(s.now_ms - begin_ms < BOUND_MS);
+        assert_true(s.now_ms - begin_ms < 2 * BOUND_MS);
         s.now_ms++;
         harness_iterate(&s);
     }
@@ -104,6 +105,26 @@ static void test_election_slow_write_extends_the_term(void **state)
     assert_int_equal(election_deadline_ms(s.r), UINT64_MAX);
     s.now_ms += 1000;
     assert_in_range(await_request(), 2000 + TIMEOUT_MS, 2000 + 2 * TIMEOUT_MS);
+}
+
+/* Otherwise two candidates with equal disks would split every vote. */
+static void test_election_longest_delay_stays_random(void **state)
+{
+    uint64_t min = UINT64_MAX, max = 0;
+
+    (void)state;
+    fail_terms(6);
+    for (int i = 0; i < 8; i++) {
+        uint64_t ms;
+
+        win_pre_vote();
+        s.now_ms += BOUND_MS;
+        ms = await_request();
+        min = number_min(min, ms);
+        max = number_max(max, ms);
+    }
+    assert_in_range(min, BOUND_MS, max);
+    assert_in_range(max - min, 4 * TIMEOUT_MS, BOUND_MS / 2);
 }
 
 static void test_election_pre_vote_during_the_delay_is_ignored(void **state)
@@ -196,6 +217,7 @@ int main(void)
         TEST(test_election_pre_votes_keep_the_timeout),
         TEST(test_election_leader_restores_the_timeout),
         TEST(test_election_slow_write_extends_the_term),
+        TEST(test_election_longest_delay_stays_random),
         TEST(test_election_pre_vote_during_the_delay_is_ignored),
         TEST(test_election_leader_without_a_commit_keeps_the_backoff),
         TEST(test_election_pre_vote_of_a_rival_is_ignored),
