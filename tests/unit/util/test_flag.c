@@ -185,6 +185,8 @@ static void test_flag_unknown_word_is_reported_without_its_value(void **state)
     (void)state;
     assert_string_equal(load(&strict, "kv --colour=secret"),
                         "--colour is not an option; did you mean --color?");
+    assert_string_equal(load(&strict, "kv --column-width"),
+                        "--column-width is not an option; see --help");
     assert_string_equal(load(&lenient, "kv -xsecret"),
                         "-x is not an option; see --help");
     assert_string_equal(load(&lenient, "kv word"),
