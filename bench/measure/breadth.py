@@ -148,7 +148,7 @@ def tables(r: Results) -> str:
                if group_of(row) == DIRECT]
     return (table(('ratio to Redis; lower is better', 'rows', 'geometric mean', 'worst'),
                   [row for group in GROUPS if (row := group_row(r, group))]) +
-            table(('the slowest commands', 'ratio'), slowest[:N_NAMED]))
+            table(('the slowest commands; lower is better', 'ratio'), slowest[:N_NAMED]))
 
 
 def details(r: Results) -> str:

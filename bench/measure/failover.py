@@ -43,7 +43,7 @@ def prepare_containers() -> bool:
 
 
 def longest_wait_ms(fault: dict[str, dict[str, float]]) -> float:
-    """Of a fault in report.json. Its label in the chart has the same number."""
+    """Of a fault in report.json."""
     return max(fault['during']['max_ms'], fault['after']['max_ms'], fault['write_outage_ms']['max'])
 
 
