@@ -38,7 +38,7 @@ static bool counts_all_receivers(struct core *s)
 }
 
 bool batch_may_take(struct session *session, const struct command *c,
-                    const struct batch_part *p, bool is_in_multi,
+                    uint32_t argc, const struct bytes *argv, bool is_in_multi,
                     uint64_t *cost)
 {
     const struct rights *rights = access_rights(session);
@@ -48,13 +48,12 @@ bool batch_may_take(struct session *session, const struct command *c,
     if (rights != NULL) {
         uint64_t n_steps = 0;
         enum rights_result result =
-            rights_check(rights, c, p->argc, p->argv, &denied, &n_steps);
+            rights_check(rights, c, argc, argv, &denied, &n_steps);
 
         core_charge_work(s, n_steps);
         *cost += n_steps;
         if (result != RIGHTS_ALLOWED ||
-            (!is_in_multi &&
-             popped_needs_record(rights, c, p->argc, p->argv))) {
+            (!is_in_multi && popped_needs_record(rights, c, argc, argv))) {
             return false;
         }
     }
@@ -63,13 +62,12 @@ bool batch_may_take(struct session *session, const struct command *c,
     }
     /* Every node would run LCS, whose cost cost_of does not cover. */
     return transaction_may_batch(c) && c->code != COMMAND_CODE_LCS &&
-           (command_called_flags(c, p->argc, p->argv) & COMMAND_AFTER_EXEC) ==
-               0 &&
+           (command_called_flags(c, argc, argv) & COMMAND_AFTER_EXEC) == 0 &&
            ((c->flags & COMMAND_PUBLISHES) == 0 || counts_all_receivers(s));
 }
 
 bool batch_ends_after(struct session *session, const struct command *c,
-                      const struct batch_part *p)
+                      uint32_t argc, const struct bytes *argv, unsigned db)
 {
     struct core *s = session->core;
     bool is_script = (c->flags & COMMAND_TRIAL) != 0;
@@ -78,7 +76,7 @@ bool batch_ends_after(struct session *session, const struct command *c,
         return false; /* the later commands are checked in their database */
     }
     return is_script ? !list_is_empty(&s->clients->monitors.all)
-                     : blocked_may_wake(s, p->db, c, p->argc, p->argv);
+                     : blocked_may_wake(s, db, c, argc, argv);
 }
 
 struct batch *batch_new(size_t n_max)
@@ -89,6 +87,36 @@ struct batch *batch_new(size_t n_max)
         *b = (struct batch){.n = 0};
     }
     return b;
+}
+
+void batch_offer(struct batch *b, unsigned i, const struct command *c,
+                 uint8_t db)
+{
+    b->members[i] = (struct batch_member){.command = c, .db = db};
+}
+
+void batch_take(struct batch *b, unsigned n, uint64_t flags, uint64_t cost,
+                uint64_t scan_work)
+{
+    b->n = n;
+    b->flags = flags;
+    b->cost = cost;
+    b->scan_work = scan_work;
+}
+
+void batch_encode(struct batch *b, unsigned i, uint32_t argc,
+                  const struct bytes *argv)
+{
+    transaction_put_command(&b->encoded, b->members[i].command, argc, argv);
+}
+
+void batch_mark_request(struct core *s, struct batch *b, unsigned i,
+                        bool writes)
+{
+    b->members[i].is_write = writes;
+    b->members[i].is_read = !writes;
+    b->n_writes += writes;
+    s->stats.n_batched_writes += writes;
 }
 
 int batch_propose(struct request *r)

@@ -25,14 +25,6 @@ struct batch {
     struct batch_member members[];
 };
 
-/* One command of a batch. */
-struct batch_part {
-    struct byte_reader counts;
-    uint32_t argc;
-    const struct bytes *argv;
-    unsigned db; /* in which it runs; needed only for the checks below */
-};
-
 /* Whether the session can have a batch now. Near the memory limit, the leader
  * must judge each request alone. CLIENT TRACKING does not cover the keys of a
  * batch. In a dispute about the cluster's time, the node refuses TIME
@@ -41,16 +33,28 @@ bool batch_is_allowed(const struct session *session);
 /* Whether a batch can take this command. Adds the work of the check to *cost.
  */
 bool batch_may_take(struct session *session, const struct command *c,
-                    const struct batch_part *p, bool is_in_multi,
+                    uint32_t argc, const struct bytes *argv, bool is_in_multi,
                     uint64_t *cost);
 /* Whether the request with this command is the last of its batch. The pop of a
  * blocked client must directly follow its push. For a script, the trial decides
  * that, but MONITOR would show the rest twice. */
 bool batch_ends_after(struct session *session, const struct command *c,
-                      const struct batch_part *p);
+                      uint32_t argc, const struct bytes *argv, unsigned db);
 
 /* Allocate a batch for n_max commands. Caller frees. NULL: out of memory. */
 struct batch *batch_new(size_t n_max);
+/* Record command i, which runs only if batch_take then includes it. */
+void batch_offer(struct batch *b, unsigned i, const struct command *c,
+                 uint8_t db);
+/* Let the first n commands run. The totals are those of all n. */
+void batch_take(struct batch *b, unsigned n, uint64_t flags, uint64_t cost,
+                uint64_t scan_work);
+/* Encode the arguments of command i, after those of all earlier commands. */
+void batch_encode(struct batch *b, unsigned i, uint32_t argc,
+                  const struct bytes *argv);
+/* Count command i as the end of a valid read or write. */
+void batch_mark_request(struct core *s, struct batch *b, unsigned i,
+                        bool writes);
 /* Queue the request of b, which begins after service_release. Takes ownership
  * of b. NULL: the session has failed. */
 struct request *batch_line_up(struct session *session,

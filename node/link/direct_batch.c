@@ -71,7 +71,7 @@ static const struct handler direct_handler = {
 /* Whether a write is short, reaches no limit but those of memory and disk, and
  * wakes no blocked client. */
 static bool is_plain(struct session *session, const struct command *c,
-                     const struct batch_part *p, size_t size)
+                     uint32_t argc, const struct bytes *argv, size_t size)
 {
     struct outline outline = {0};
     uint64_t cost = 0;
@@ -79,11 +79,11 @@ static bool is_plain(struct session *session, const struct command *c,
     if (size > DIRECT_COMMAND_BYTES_MAX) {
         return false;
     }
-    outline_add(&outline, c, p->argc, p->argv, size);
+    outline_add(&outline, c, argc, argv, size);
     return outline_is_plain(&outline) &&
-           batch_may_take(session, c, p, false, &cost) &&
-           scan_work_predict(session->core, c, p->argc, p->argv, p->db) == 0 &&
-           !batch_ends_after(session, c, p);
+           batch_may_take(session, c, argc, argv, false, &cost) &&
+           scan_work_predict(session->core, c, argc, argv, session->db) == 0 &&
+           !batch_ends_after(session, c, argc, argv, session->db);
 }
 
 /* The batch that takes `size` more bytes of a direct client; NULL: none. */
@@ -106,7 +106,6 @@ static struct request *open_batch(struct session *session, size_t size)
 bool direct_batch_join(struct session *session, const struct command *c,
                        uint32_t argc, const struct bytes *argv)
 {
-    const struct batch_part p = {.argc = argc, .argv = argv, .db = session->db};
     struct request *r;
     struct batch *b;
     size_t size;
@@ -118,7 +117,7 @@ bool direct_batch_join(struct session *session, const struct command *c,
         return false;
     }
     size = command_encoded_size(argc, argv);
-    r = core_can_serve(session->core) && is_plain(session, c, &p, size)
+    r = core_can_serve(session->core) && is_plain(session, c, argc, argv, size)
             ? open_batch(session, size)
             : NULL;
     if (r == NULL) {
@@ -131,8 +130,9 @@ bool direct_batch_join(struct session *session, const struct command *c,
     } else {
         request_count(r, size);
     }
-    b->members[b->n++].command = c;
-    transaction_put_command(&b->encoded, c, argc, argv);
+    batch_offer(b, b->n, c, session->db);
+    batch_encode(b, b->n, argc, argv);
+    batch_take(b, b->n + 1, 0, 0, 0); /* a plain write adds to no total */
     return true;
 }
 
