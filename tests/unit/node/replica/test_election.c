@@ -19,18 +19,23 @@ enum {
 static struct harness s;
 
 /* Returns the time until the next request for votes. */
-static uint64_t await_request(void)
+static uint64_t await_request_within(uint64_t bound_ms)
 {
     uint64_t begin_ms = s.now_ms;
 
     harness_settle(&s);
     harness_clear_sent(&s);
     while (harness_count(&s, 2, WIRE_REQUEST_VOTE) == 0) {
-        assert_true(s.now_ms - begin_ms < 2 * BOUND_MS);
+        assert_true(s.now_ms - begin_ms < bound_ms);
         s.now_ms++;
         harness_iterate(&s);
     }
     return s.now_ms - begin_ms;
+}
+
+static uint64_t await_request(void)
+{
+    return await_request_within(BOUND_MS);
 }
 
 static void win_pre_vote(void)
@@ -119,7 +124,7 @@ static void test_election_longest_delay_stays_random(void **state)
 
         win_pre_vote();
         s.now_ms += BOUND_MS;
-        ms = await_request();
+        ms = await_request_within(2 * BOUND_MS);
         min = number_min(min, ms);
         max = number_max(max, ms);
     }
