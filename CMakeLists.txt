@@ -1,9 +1,9 @@
 cmake_minimum_required(VERSION 3.22)
-project(concordkv VERSION 1.3.0 LANGUAGES C
+project(concordkv VERSION 1.4.0 LANGUAGES C
         DESCRIPTION "Raft-replicated key/value cluster with an enhanced WAL")
 # Empty in a release. The library's file name, and its packages for pkg-config
 # and CMake, have only the numbers.
-set(CONCORDKV_VERSION_SUFFIX "")
+set(CONCORDKV_VERSION_SUFFIX "-dev")
 
 # Inside another project, only the library is built, with that project's build
 # type and flags, and every name of a target or a cache entry has a prefix.

@@ -29,7 +29,7 @@ COPY --from=build /out/usr/ /usr/
 # empty line, and gives them to an empty image. WORKDIR comes before USER, because
 # BuildKit would look for the user in that image.
 FROM programs AS node
-LABEL concordkv.image=node org.opencontainers.image.version=1.3.0
+LABEL concordkv.image=node org.opencontainers.image.version=1.4.0-dev
 ENV CONCORDKV_DATA_DIR=/var/lib/concordkv \
     CONCORDCTL_EPHEMERAL=yes \
     CONCORDKV_LISTEN_CLIENT=0.0.0.0:6379 \

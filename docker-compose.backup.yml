@@ -3,7 +3,7 @@
 
 services:
   backup:
-    image: ${CONCORDKV_IMAGE:-concordkv:1.3.0}
+    image: ${CONCORDKV_IMAGE:-concordkv:1.4.0-dev}
     depends_on: [node1, node2, node3]
     restart: unless-stopped
     stop_grace_period: 90s  # for the last round

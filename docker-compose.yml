@@ -8,7 +8,7 @@
 # There is no password, so the ports are open to this machine only.
 
 x-concordkv: &concordkv
-  image: &image ${CONCORDKV_IMAGE:-concordkv:1.3.0}
+  image: &image ${CONCORDKV_IMAGE:-concordkv:1.4.0-dev}
   depends_on: [image]
   read_only: true
   cap_drop: [ALL]

@@ -22,7 +22,7 @@ spec:
         - name: gateway
           # A sidecar: it starts before the application, and stops after it.
           restartPolicy: Always
-          image: concordkv:1.3.0
+          image: concordkv:1.4.0-dev
           command:
             - sh
             - -c

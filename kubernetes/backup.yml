@@ -48,7 +48,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: backup
-          image: concordkv:1.3.0
+          image: concordkv:1.4.0-dev
           workingDir: /  # Only the user 999 may enter that of the image.
           command: [concordctl, backup, /backups/concordkv, --follow, --any-cluster, --keep, 7d]
           env:

@@ -95,7 +95,7 @@ spec:
                 matchLabels: {app.kubernetes.io/name: concordkv}
       containers:
         - name: concordkv
-          image: concordkv:1.3.0
+          image: concordkv:1.4.0-dev
           # Only a pod with IPv6 listens on [::], because some kernels lack IPv6.
           command:
             - sh
