@@ -15,7 +15,7 @@ target_link_options(cost_check PUBLIC
 add_library(gateway_check STATIC lib/gateway_check.c)
 target_link_libraries(gateway_check PUBLIC gateway_logic)
 # The replica is a fake.
-add_library(service_fixture STATIC unit/node/service/fake_replica.c
+add_library(service_fixture STATIC unit/node/service/caller.c unit/node/service/fake_replica.c
             unit/node/service/service_fixture.c)
 target_link_libraries(service_fixture PUBLIC node_config node_service transcript)
 add_library(link_fixture STATIC unit/node/link/link_fixture.c)

@@ -1,3 +1,4 @@
+#define IN_FIXTURE
 #include "tests/unit/node/link/link_fixture.h"
 
 #include "tests/lib/line.h"
@@ -14,7 +15,7 @@ void put(struct client *c, struct link_head head, const char *words)
     struct line l;
 
     line_parse(&l, words);
-    assert_true(l.argc < ARGS_MAX);
+    caller_check(l.argc < ARGS_MAX);
     link_encode_up(&head, encoded);
     resp_array(&sent, 1 + l.argc);
     for (uint32_t i = 0; i <= l.argc; i++) {
@@ -78,12 +79,16 @@ void expect_frame(struct client *c, enum link_down_kind kind, const char *want)
     struct link_head head;
 
     do {
-        assert_true(buffer_size(output) >= LINK_DOWN_BYTES);
+        if (buffer_size(output) < LINK_DOWN_BYTES) {
+            caller_fail("no frame of kind %d with %s", (int)kind, want);
+        }
         head = link_decode_down(buffer_data(output));
         buffer_consume(output, LINK_DOWN_BYTES);
-        if (head.kind == kind) {
-            assert_true(head.small >= strlen(want));
-            assert_memory_equal(buffer_data(output), want, strlen(want));
+        if (head.kind == kind &&
+            !bytes_starts((struct bytes){buffer_data(output), head.small},
+                          bytes_of(want))) {
+            caller_fail("\n  want %s...\n  got  %.*s", want, (int)head.small,
+                        (const char *)buffer_data(output));
         }
         buffer_consume(output, head.small);
     } while (head.kind != kind);

@@ -30,4 +30,18 @@ void confirm_all(struct node *n);
 /* Open a session and a client. On a follower, frame 0 opens the session. */
 struct node *open_link(struct node *n);
 
+/* ---- failures name the line of the test (caller.h) ---- */
+
+#ifndef IN_FIXTURE
+#define put(...) FROM_HERE(put(__VA_ARGS__))
+#define put_request(...) FROM_HERE(put_request(__VA_ARGS__))
+#define put_write(...) FROM_HERE(put_write(__VA_ARGS__))
+#define put_kind(...) FROM_HERE(put_kind(__VA_ARGS__))
+#define put_ping(...) FROM_HERE(put_ping(__VA_ARGS__))
+#define put_change(...) FROM_HERE(put_change(__VA_ARGS__))
+#define expect_frame(...) FROM_HERE(expect_frame(__VA_ARGS__))
+#define confirm_all(...) FROM_HERE(confirm_all(__VA_ARGS__))
+#define open_link(...) FROM_HERE(open_link(__VA_ARGS__))
+#endif
+
 #endif

@@ -1,4 +1,5 @@
 /* Nodes and their clients for the tests of the service: see the header. */
+#define IN_FIXTURE
 #include "tests/unit/node/service/service_fixture.h"
 
 #include "node/report/info.h"
@@ -91,7 +92,7 @@ struct node *open_detached(void **state, uint64_t id, uint64_t random,
 {
     struct node *n = calloc(1, sizeof *n);
     struct node_io io;
-    assert_non_null(n);
+    caller_check(n != NULL);
     n->now_ms = BEGIN_MS;
     n->random = random;
     memset(&io, 0, sizeof io);
@@ -106,7 +107,7 @@ struct node *open_detached(void **state, uint64_t id, uint64_t random,
     io.event_level_max = EVENT_AUDIT;
     fake_open(&n->replica, id);
     n->replica.leader_clock_ms = CLOCK_MS;
-    assert_int_equal(service_new(&options, &io, local, n, &n->service), 0);
+    caller_check_equal(service_new(&options, &io, local, n, &n->service), 0);
     service_events(n->service, &n->events);
     n->a = &n->clients[0];
     n->b = &n->clients[1];
@@ -119,7 +120,7 @@ struct node *open_detached(void **state, uint64_t id, uint64_t random,
 
 void attach(struct node *n)
 {
-    assert_int_equal(level_raise(n->replica.machine->store, LEVEL_SERVED), 0);
+    caller_check_equal(level_raise(n->replica.machine->store, LEVEL_SERVED), 0);
     service_attach(n->service, &n->replica);
 }
 
@@ -148,7 +149,7 @@ struct node *open_with_password(void **state, uint64_t id, const char *password)
         open_node(state, id, OPTIONS(with.request_timeout_ms = TIMEOUT_MS));
     struct passwords p = {.first = ""};
     snprintf(p.first, sizeof p.first, "%s", password);
-    assert_true(service_set_passwords(n->service, &p));
+    caller_check(service_set_passwords(n->service, &p));
     for (unsigned i = 0; i < 2; i++) {
         hang_up(&n->clients[i]);
         connect_client(n, &n->clients[i]);
@@ -226,7 +227,7 @@ void connect_client(struct node *n, struct client *c)
 {
     memset(c, 0, sizeof *c);
     c->node = n;
-    assert_int_equal(session_open(n->service, output, c, &c->session), 0);
+    caller_check_equal(session_open(n->service, output, c, &c->session), 0);
 }
 
 void hang_up(struct client *c)
@@ -254,14 +255,14 @@ void submit_all(struct client *c, const char *const *lines)
     }
 }
 
-/* Failures name the line. */
+/* A failure shows the request, `line`. */
 static void expect_reply(struct client *c, const char *line, const char *want)
 {
     size_t size = strlen(want);
     struct buffer *out = session_output(c->session);
     if (buffer_size(out) != size ||
         (size > 0 && memcmp(buffer_data(out), want, size) != 0)) {
-        fail_msg("%s\n  want %.*s\n  got  %.*s", line, (int)size, want,
+        caller_fail("%s\n  want %.*s\n  got  %.*s", line, (int)size, want,
                  (int)buffer_size(out), (const char *)buffer_data(out));
     }
     buffer_consume(out, size);
@@ -275,8 +276,10 @@ void expect(struct client *c, const char *want)
 void expect_prefix(struct client *c, const char *want)
 {
     struct buffer *out = session_output(c->session);
-    assert_true(buffer_size(out) >= strlen(want));
-    assert_memory_equal(buffer_data(out), want, strlen(want));
+    if (!bytes_starts(buffer_bytes(out), bytes_of(want))) {
+        caller_fail("\n  want %s...\n  got  %.*s", want, (int)buffer_size(out),
+                    (const char *)buffer_data(out));
+    }
     buffer_clear(out);
 }
 
@@ -285,7 +288,7 @@ void assert_shows(const struct client *c, const char *text)
     struct buffer *out = session_output(c->session);
     if (memmem(buffer_data(out), buffer_size(out), text, strlen(text)) ==
         NULL) {
-        fail_msg("no %s in %.*s", text, (int)buffer_size(out),
+        caller_fail("no %s in %.*s", text, (int)buffer_size(out),
                  (const char *)buffer_data(out));
     }
 }
@@ -321,7 +324,7 @@ void apply(struct node *n, unsigned n_entries)
 void apply_of(struct node *n, const struct node *leader, unsigned i)
 {
     const struct fake_entry *e = &leader->replica.entries[i];
-    assert_true(i < leader->replica.n_entries);
+    caller_check(i < leader->replica.n_entries);
     fake_apply(&n->replica, &n->events, e->term, e->block, e->size);
 }
 
@@ -333,8 +336,8 @@ void apply_barrier(struct node *n, uint64_t term)
 void decode_entry(const struct node *n, unsigned i, struct proposal *out)
 {
     const struct fake_entry *e = &n->replica.entries[i];
-    assert_true(i < n->replica.n_entries);
-    assert_int_equal(proposal_decode(e->block, e->size, out), 0);
+    caller_check(i < n->replica.n_entries);
+    caller_check_equal(proposal_decode(e->block, e->size, out), 0);
 }
 
 void apply_forwarded(struct node *n, unsigned i, uint64_t term)
@@ -348,7 +351,7 @@ void confirm(struct node *n, int status)
 {
     struct replica *r = &n->replica;
     struct fake_read *read = &r->reads[r->n_called];
-    assert_true(r->n_called < r->n_reads);
+    caller_check(r->n_called < r->n_reads);
     r->n_called++;
     read->cb(read->ctx, status, n->leader_ms);
 }
@@ -370,16 +373,16 @@ void settle(struct node *n)
 const struct wire_message *frame(const struct node *n, unsigned i, uint64_t to,
                                  enum wire_type type)
 {
-    assert_true(i < n->replica.n_frames);
-    assert_int_equal(n->replica.frames[i].to, to);
-    assert_int_equal(n->replica.frames[i].m.type, type);
+    caller_check(i < n->replica.n_frames);
+    caller_check_equal(n->replica.frames[i].to, to);
+    caller_check_equal(n->replica.frames[i].m.type, type);
     return &n->replica.frames[i].m;
 }
 
 const struct wire_message *last_frame(const struct node *n, uint64_t to,
                                       enum wire_type type)
 {
-    assert_true(n->replica.n_frames > 0);
+    caller_check(n->replica.n_frames > 0);
     return frame(n, n->replica.n_frames - 1, to, type);
 }
 
@@ -400,8 +403,8 @@ unsigned count_frames(const struct node *n, enum wire_type type)
 void deliver(const struct node *from, unsigned i, struct node *to)
 {
     const struct fake_frame *f = &from->replica.frames[i];
-    assert_true(i < from->replica.n_frames);
-    assert_int_equal(f->to, to->replica.id);
+    caller_check(i < from->replica.n_frames);
+    caller_check_equal(f->to, to->replica.id);
     to->events.message(to->events.ctx, &f->m, f->block);
 }
 
@@ -410,7 +413,7 @@ static bool deliver_notes(struct node *from, struct node *to)
 {
     bool any = service_deadline_ms(from->service) <= from->now_ms;
     uint64_t id = to->replica.id;
-    assert_true(id < sizeof from->n_exchanged / sizeof *from->n_exchanged);
+    caller_check(id < sizeof from->n_exchanged / sizeof *from->n_exchanged);
     pass(from, 0);
     while (from->n_exchanged[id] < from->replica.n_frames) {
         unsigned i = from->n_exchanged[id]++;
@@ -427,7 +430,7 @@ void exchange_notes(struct node *one, struct node *other)
 {
     bool more = true;
     for (unsigned i = 0; more; i++) {
-        assert_true(i < FAKE_MAX);
+        caller_check(i < FAKE_MAX);
         more = deliver_notes(one, other);
         more |= deliver_notes(other, one);
     }

@@ -18,6 +18,7 @@
 
 #include "node/session/core.h"
 #include "tests/lib/defaults.h"
+#include "tests/unit/node/service/caller.h"
 
 /* The default options with these changes: OPTIONS(with.redirect = true). */
 #define OPTIONS(...) (with = defaults_service(), __VA_ARGS__, with)
@@ -159,5 +160,36 @@ void answer(struct node *n, uint64_t id, uint64_t term, int status,
 #define BROKEN "*-1\r\n"         /* EXEC of a watch that has noticed */
 #define ABORTED                                                                \
     "-EXECABORT Transaction discarded because of previous errors.\r\n"
+
+/* ---- failures name the line of the test (caller.h) ---- */
+
+#ifndef IN_FIXTURE
+#define open_leader(...) FROM_HERE(open_leader(__VA_ARGS__))
+#define open_follower(...) FROM_HERE(open_follower(__VA_ARGS__))
+#define open_node(...) FROM_HERE(open_node(__VA_ARGS__))
+#define open_with_password(...) FROM_HERE(open_with_password(__VA_ARGS__))
+#define open_detached(...) FROM_HERE(open_detached(__VA_ARGS__))
+#define attach(...) FROM_HERE(attach(__VA_ARGS__))
+#define open_below_level(...) FROM_HERE(open_below_level(__VA_ARGS__))
+#define connect_client(...) FROM_HERE(connect_client(__VA_ARGS__))
+#define expect(...) FROM_HERE(expect(__VA_ARGS__))
+#define expect_prefix(...) FROM_HERE(expect_prefix(__VA_ARGS__))
+#define assert_shows(...) FROM_HERE(assert_shows(__VA_ARGS__))
+#define say(...) FROM_HERE(say(__VA_ARGS__))
+#define run(...) FROM_HERE(run(__VA_ARGS__))
+#define multi(...) FROM_HERE(multi(__VA_ARGS__))
+#define apply(...) FROM_HERE(apply(__VA_ARGS__))
+#define apply_of(...) FROM_HERE(apply_of(__VA_ARGS__))
+#define apply_forwarded(...) FROM_HERE(apply_forwarded(__VA_ARGS__))
+#define decode_entry(...) FROM_HERE(decode_entry(__VA_ARGS__))
+#define confirm(...) FROM_HERE(confirm(__VA_ARGS__))
+#define settle(...) FROM_HERE(settle(__VA_ARGS__))
+#define frame(...) FROM_HERE(frame(__VA_ARGS__))
+#define last_frame(...) FROM_HERE(last_frame(__VA_ARGS__))
+#define frame_id(...) FROM_HERE(frame_id(__VA_ARGS__))
+#define deliver(...) FROM_HERE(deliver(__VA_ARGS__))
+#define meet(...) FROM_HERE(meet(__VA_ARGS__))
+#define exchange_notes(...) FROM_HERE(exchange_notes(__VA_ARGS__))
+#endif
 
 #endif
