@@ -18,7 +18,8 @@
 void caller_set(const char *file, int line);
 
 /* Print the message, and fail the test at its last call of a fixture. */
-void caller_fail(const char *format, ...) __attribute__((format(printf, 1, 2), noreturn));
+void caller_fail(const char *format, ...)
+    __attribute__((format(printf, 1, 2), noreturn));
 
 #define caller_check(condition)                                                \
     ((condition) ? (void)0 : caller_fail("%s: not %s", __func__, #condition))

@@ -263,7 +263,7 @@ static void expect_reply(struct client *c, const char *line, const char *want)
     if (buffer_size(out) != size ||
         (size > 0 && memcmp(buffer_data(out), want, size) != 0)) {
         caller_fail("%s\n  want %.*s\n  got  %.*s", line, (int)size, want,
-                 (int)buffer_size(out), (const char *)buffer_data(out));
+                    (int)buffer_size(out), (const char *)buffer_data(out));
     }
     buffer_consume(out, size);
 }
@@ -289,7 +289,7 @@ void assert_shows(const struct client *c, const char *text)
     if (memmem(buffer_data(out), buffer_size(out), text, strlen(text)) ==
         NULL) {
         caller_fail("no %s in %.*s", text, (int)buffer_size(out),
-                 (const char *)buffer_data(out));
+                    (const char *)buffer_data(out));
     }
 }
 
