@@ -6,6 +6,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/fs.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -244,6 +245,22 @@ int file_read_at(struct file *f, void *buf, size_t size, uint64_t offset,
     return 0;
 }
 
+/* FUSE and shares let a signal interrupt a sync, despite SA_RESTART. A failed
+ * sync is never retried: it may have dropped dirty pages, and the next call
+ * would succeed. So the thread's signals wait. */
+int file_private_sync(int (*call)(int), int fd)
+{
+    sigset_t all, before;
+    int error;
+
+    sigfillset(&all);
+    pthread_sigmask(SIG_BLOCK, &all, &before);
+    error = call(fd) == 0 ? 0 : errno;
+    pthread_sigmask(SIG_SETMASK, &before, NULL); /* handlers can set errno */
+    errno = error;
+    return error;
+}
+
 int file_private_write_all(const struct file *f, const void *buf, size_t size,
                            uint64_t offset, bool durable)
 {
@@ -278,7 +295,7 @@ int file_private_write_all(const struct file *f, const void *buf, size_t size,
         left.iov_len -= (size_t)n;
         offset += (uint64_t)n;
     }
-    return must_sync && fdatasync(fd) != 0 ? errno : 0;
+    return must_sync ? file_private_sync(fdatasync, fd) : 0;
 }
 
 int file_write_at(struct file *f, const void *buf, size_t size, uint64_t offset)
@@ -293,9 +310,7 @@ int file_write_at(struct file *f, const void *buf, size_t size, uint64_t offset)
 
 int file_sync(struct file *f)
 {
-    /* Never retried, not even after EINTR: any error may have dropped dirty
-     * pages, and the next call would succeed. */
-    return fdatasync(f->fd) == 0 ? 0 : last_error();
+    return err_from_errno(file_private_sync(fdatasync, f->fd));
 }
 
 int file_write_back(struct file *f, uint64_t offset, uint64_t size)
@@ -453,12 +468,12 @@ int file_sync_dir(const char *path)
         if (sscanf(path, FILE_PIN_PREFIX "%d/", &fd) != 1) {
             return ERR_IO; /* not ERR_FILES, after which callers retry */
         }
-        return syncfs(fd) == 0 ? 0 : last_error();
+        return err_from_errno(file_private_sync(syncfs, fd));
     }
     if (fd < 0) {
         return last_error();
     }
-    if (fsync(fd) != 0 && !is_unsupported()) {
+    if (file_private_sync(fsync, fd) != 0 && !is_unsupported()) {
         rv = last_error();
     }
     close_fd(fd);
@@ -468,7 +483,8 @@ int file_sync_dir(const char *path)
 bool file_refuses_dir_sync(const char *path)
 {
     int fd = open_fd(path, O_RDONLY | O_DIRECTORY);
-    bool refuses = fd >= 0 && fsync(fd) != 0 && is_unsupported();
+    bool refuses =
+        fd >= 0 && file_private_sync(fsync, fd) != 0 && is_unsupported();
 
     if (fd >= 0) {
         close_fd(fd);

@@ -12,6 +12,9 @@ struct file {
     bool had_links; /* some file systems always report none */
 };
 
+/* Call fsync, fdatasync or syncfs so that no signal interrupts it. Returns 0 or
+ * an errno value, and sets errno to it. */
+int file_private_sync(int (*call)(int), int fd);
 /* Write all of buf, and sync it if durable. Returns 0 or an errno value. */
 int file_private_write_all(const struct file *f, const void *buf, size_t size,
                            uint64_t offset, bool durable);

@@ -78,7 +78,7 @@ static void clear_event(int fd)
 static int execute(const struct operation *op)
 {
     if (op->buf == NULL) {
-        return fdatasync(op->file.fd) == 0 ? 0 : errno;
+        return file_private_sync(fdatasync, op->file.fd);
     }
     return file_private_write_all(&op->file, op->buf, op->size, op->offset,
                                   op->durable);
