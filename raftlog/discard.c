@@ -3,8 +3,8 @@
  *
  * Order: the hard state is copied; it records that the log is discarded and
  * what may be missing; then the segments move; then raftlog_open creates an
- * empty log. After a crash in between, raftlog_open finds the damage again, the
- * rest of the log, or nothing. In each case it reports the loss.
+ * empty log. From the second step on, the watermark is beyond the old log, so
+ * raftlog_open refuses its segments: after a crash, and if they ever return.
  *
  * Term and vote must be intact, or the node could vote twice in a term (Raft
  * paper, figure 2). So they are compared with all frames that can still be
@@ -30,7 +30,8 @@ struct discard {
     char log_dir[FILE_PATH_MAX];
     char (*names)[SEGMENT_NAME_MAX];
     size_t n_names, capacity;
-    uint64_t hard_sequence; /* the highest that a frame names */
+    struct hardstate_loaded hard;
+    bool is_hard_behind; /* the log was written after a newer hard state */
 };
 
 static int failed(struct err_info *info, int rv, const char *verb,
@@ -63,8 +64,8 @@ static void check_frames(struct discard *d, uint64_t id, const uint8_t *data,
         struct frame_header h;
         if (frame_header_decode(data + at, RECORD_BLOCK_MIN,
                                 d->options->cluster_id, &h) == 0 &&
-            h.segment_id == id && h.hard_sequence > d->hard_sequence) {
-            d->hard_sequence = h.hard_sequence;
+            h.segment_id == id && h.hard_sequence > d->hard.state.sequence) {
+            d->is_hard_behind = true;
         }
     }
 }
@@ -86,6 +87,10 @@ static int check_segment(struct discard *d, const char *name, uint8_t *buffer)
     while (rv == 0 && n == READ_BYTES) {
         rv = file_read_at(file, buffer, READ_BYTES, offset, &n);
         if (rv == 0) {
+            struct segment_header h;
+            d->is_hard_behind |= offset == 0 &&
+                                 segment_header_decode(buffer, n, &h) == 0 &&
+                                 hardstate_precedes(&d->hard, &h);
             check_frames(d, id, buffer, n);
         }
         offset += n;
@@ -139,7 +144,7 @@ static int record_loss(const char *data_dir, struct hardstate_loaded *hard,
         block_bytes = RECORD_BLOCK_MIN;
     }
     state->sequence++;
-    state->log_sequence = 0;
+    hardstate_skip_frames(hard);
     memset(state->unsynced_boot_id, 0, sizeof state->unsynced_boot_id);
     state->data_loss = true;
     state->data_loss_term = state->term;
@@ -194,13 +199,12 @@ int raftlog_discard(const char *data_dir, const struct raftlog_options *options,
                     const char *to_dir, struct err_info *info)
 {
     struct discard d = {.options = options};
-    struct hardstate_loaded hard;
-    int rv = hardstate_load(data_dir, options, &hard, info);
+    int rv = hardstate_load(data_dir, options, &d.hard, info);
 
     if (rv != 0) {
         return rv;
     }
-    if (hard.missing) {
+    if (d.hard.missing) {
         return err_set(info, ERR_CORRUPT,
                        "%s/hardstate.0 and hardstate.1 are missing", data_dir);
     }
@@ -211,14 +215,14 @@ int raftlog_discard(const char *data_dir, const struct raftlog_options *options,
         goto out;
     }
     rv = check_segments(&d, info);
-    if (rv == 0 && d.hard_sequence > hard.state.sequence) {
+    if (rv == 0 && d.is_hard_behind) {
         rv = err_set(info, ERR_CORRUPT,
                      "%s/hardstate.0 and hardstate.1 are older than the log: "
                      "a vote or term is lost",
                      data_dir);
     }
-    rv = rv == 0 ? save_watermark(&hard, to_dir, info) : rv;
-    rv = rv == 0 ? record_loss(data_dir, &hard, info) : rv;
+    rv = rv == 0 ? save_watermark(&d.hard, to_dir, info) : rv;
+    rv = rv == 0 ? record_loss(data_dir, &d.hard, info) : rv;
     rv = rv == 0 ? move_segments(&d, to_dir, info) : rv;
 out:
     free(d.names);

@@ -181,6 +181,22 @@ int hardstate_load(const char *data_dir, const struct raftlog_options *options,
     return choose(data_dir, h, rv, out, info);
 }
 
+/* The log may be unreadable or missing. It can be ahead of the watermark, but
+ * only by the frames of minutes, so a distance of 2^32 suffices. */
+void hardstate_skip_frames(struct hardstate_loaded *hard)
+{
+    hard->log_sequence = hard->state.log_sequence =
+        (hard->log_sequence / HARDSTATE_SKIP_FRAMES + 2) *
+        HARDSTATE_SKIP_FRAMES;
+}
+
+bool hardstate_precedes(const struct hardstate_loaded *hard,
+                        const struct segment_header *segment)
+{
+    return segment->previous_id == 0 &&
+           segment->first_sequence > hard->log_sequence + 1;
+}
+
 int hardstate_replace(const char *data_dir, const struct hardstate *h,
                       unsigned slot, size_t block_bytes, bool *may_be_new,
                       struct err_info *info)

@@ -16,6 +16,7 @@
 
 #include "util/err.h"
 #include "raftlog/raftlog.h"
+#include "raftlog/record.h"
 
 enum {
     HARDSTATE_VERSION = 2,
@@ -31,7 +32,8 @@ struct hardstate {
     uint64_t term;
     uint64_t voted_for;
     /* Sequence of the last durable frame with entries or a control record when
-     * this was written: recovery must find that frame. */
+     * this was written: recovery must find that frame. Before the first frame
+     * of a log that replaces another, see hardstate_skip_frames. */
     uint64_t log_sequence;
     /* Boot in which unsynced entries may have been acknowledged; empty: none.
      * data_loss: entries that were acknowledged in data_loss_term or earlier
@@ -59,6 +61,16 @@ struct hardstate_loaded {
     bool both;              /* both slots are valid */
     uint64_t log_sequence;  /* the higher one of the valid slots */
 };
+
+/* A log that replaces another begins after a multiple of this many frames. */
+#define HARDSTATE_SKIP_FRAMES (UINT64_C(1) << 32)
+
+/* Move the watermark beyond every frame of the present log, so that recovery
+ * never accepts that log again. The next log begins after the new watermark. */
+void hardstate_skip_frames(struct hardstate_loaded *hard);
+/* Whether the slots are older than the log that begins with this segment. */
+bool hardstate_precedes(const struct hardstate_loaded *hard,
+                        const struct segment_header *segment);
 
 /* Read both slots of a data directory. Errors: ERR_CORRUPT both are damaged;
  * ERR_CLUSTER; ERR_VERSION; ERR_IO; ERR_NOMEM. */

@@ -389,6 +389,11 @@ static int replay_segment(struct recovery *r, size_t i)
         is_earlier_version(r, &frame, &r->found[i + 1].header)) {
         return refuse_mixed(r, f);
     }
+    if (last &&
+        r->hard.log_sequence > r->replay.sequence + HARDSTATE_SKIP_FRAMES / 2) {
+        return refuse(r, RECOVER_REPLACED, f->name,
+                      "the node has replaced this log by a newer one");
+    }
     if (!last) {
         file_drop_cache(r->replay.file);
         replay_close(&r->replay);
@@ -465,7 +470,8 @@ static int replay(struct recovery *r)
     if (rv == 0) {
         rv = check_presence(r);
     }
-    if (rv == 0 && r->replay.hard_sequence > r->hard.state.sequence) {
+    if (rv == 0 && (r->replay.hard_sequence > r->hard.state.sequence ||
+                    hardstate_precedes(&r->hard, &r->found[r->first].header))) {
         return refuse(r, RECOVER_HARD_BEHIND, "../hardstate.0",
                       "both hard state slots are older than a frame of the "
                       "log: a vote or term is lost");

@@ -39,7 +39,7 @@
       "it again")                                                              \
     X(HARD_NONE, ERR_CORRUPT, "both slots are damaged: refuse")                \
     X(HARD_BEHIND, ERR_CORRUPT,                                                \
-      "a frame was written after a newer hard state than the slots hold: "     \
+      "the log was written after a newer hard state than the slots hold: "     \
       "refuse")                                                                \
     /* segments */                                                             \
     X(OTHER_CLUSTER, ERR_CLUSTER, "another cluster's or node's: refuse")       \
@@ -59,6 +59,7 @@
     X(MIXED, ERR_CORRUPT,                                                      \
       "files that never existed together, as after an archive was unpacked "   \
       "over newer ones: refuse")                                               \
+    X(REPLACED, ERR_CORRUPT, "a log that was discarded before: refuse")        \
     X(LEFTOVER, 0,                                                             \
       "segments below the oldest one that a frame names: a "                   \
       "release was interrupted, finish it as far as the snapshot reaches")     \

@@ -310,10 +310,11 @@ static int open_hard(struct recovery *r)
     /* finish_tail has made these frames durable. */
     state->log_sequence =
         number_max(r->hard.log_sequence, r->replay.control_sequence);
-    if (r->n_found == 0) {
-        state->log_sequence = 0; /* a new log counts its frames from 1 */
+    if (r->n_found == 0 && state->discarded) {
+        hardstate_skip_frames(&r->hard); /* a new log may have gone too */
+        r->hard.both = false;
     }
-    if (!r->hard.both || state->log_sequence < r->hard.log_sequence) {
+    if (!r->hard.both) {
         int rv =
             hardstate_create(log->data_dir, state,
                              r->hard.missing ? HARDSTATE_SLOTS : !r->hard.slot,
@@ -376,7 +377,7 @@ static int create_first(struct recovery *r)
     f->header.node_id = log->options.node_id;
     f->header.segment_id = f->id;
     f->header.first_index = 1;
-    f->header.first_sequence = 1;
+    f->header.first_sequence = r->hard.log_sequence + 1;
     f->header.file_bytes = log->pool[log->n_pool - 1].bytes;
     f->header.block_bytes = (uint32_t)log->align;
     f->header.may_compress = log->options.compresses;
@@ -386,7 +387,7 @@ static int create_first(struct recovery *r)
     }
     log->n_pool--;
     log->stats.bytes_on_disk -= log->pool[log->n_pool].bytes;
-    r->replay.sequence = 1;
+    r->replay.sequence = f->header.first_sequence;
     return segment_activate(log->log_dir, log->pool_dir,
                             log->pool[log->n_pool].id, &f->header,
                             &log->active->file, r->info);

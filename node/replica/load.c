@@ -288,6 +288,20 @@ static int load_snapshot(struct replica *r, bool defers, struct err_info *info)
     return meta.to > 0 ? apply_snapshot_adopted(r, &meta) : 0;
 }
 
+/* Begin the log again after the snapshot. Entries of a later term than the
+ * snapshot's may be committed: the snapshot can be from before a rebuild. */
+static int reset_log(struct replica *r, struct raftlog_report *report)
+{
+    int rv = 0;
+
+    if (raftlog_term(r->log, raftlog_last_index(r->log)) > r->start.term) {
+        report->data_loss = true;
+        report->data_loss_term = report->current_term;
+        rv = raftlog_set_data_loss(r->log, report->current_term);
+    }
+    return rv == 0 ? raftlog_reset(r->log, r->start.index, r->start.term) : rv;
+}
+
 /* Make log and snapshot agree. Errors: ERR_CORRUPT entries between them are
  * missing. */
 static int reconcile(struct replica *r, struct raftlog_report *report,
@@ -324,7 +338,7 @@ static int reconcile(struct replica *r, struct raftlog_report *report,
         node_io_event(&r->io, EVENT_INFO, "log_reset snapshot=%llu last=%llu",
                       (unsigned long long)r->start.index,
                       (unsigned long long)last);
-        return raftlog_reset(r->log, r->start.index, r->start.term);
+        return reset_log(r, report);
     }
     if (first > r->start.index + 1) {
         return err_set(

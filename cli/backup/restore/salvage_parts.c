@@ -249,7 +249,7 @@ static int add_frame(struct search *s, size_t file, struct replay_frame *f)
         }
         return rv;
     }
-    /* The log after a repair counts its frames from 1 again. */
+    /* damaged/ can also have the log after a repair. */
     if (h->hard_sequence <= s->hard.sequence && h->sequence > s->sequence) {
         s->sequence = h->sequence;
     }
@@ -356,7 +356,8 @@ int salvage_parts_find(struct salvage_parts *p, const char *dir,
         (void)salvage_read_hard_state(
             strcmp(folders[i], "log") == 0 ? dir : s.folder, &s.hard);
         rv = search_folder(&s);
-        *lacks_end |= s.sequence < s.hard.log_sequence;
+        *lacks_end |= s.sequence < s.hard.log_sequence &&
+                      s.hard.log_sequence % HARDSTATE_SKIP_FRAMES != 0;
     }
     return rv;
 }

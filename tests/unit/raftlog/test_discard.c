@@ -113,6 +113,63 @@ static void test_discard_with_an_older_hard_state_is_refused(void **state)
     assert_true(state_of(x) == before);
 }
 
+static void move(struct log_owner *x, const char *from, const char *to)
+{
+    char path[PATH];
+    snprintf(path, sizeof path, "%s", temp_dir_path(&x->dir, from));
+    assert_int_equal(file_rename(path, temp_dir_path(&x->dir, to)), 0);
+}
+
+/* Each log goes missing and is replaced by a shorter one. The second needs no
+ * discard. One slot of the hard state suffices to refuse them. */
+static void test_discard_replaced_logs_are_rejected(void **state)
+{
+    static const char *const names[] = {"first", "second"};
+    struct log_owner *x = *state;
+    struct scene s;
+    for (unsigned slot = 0; slot < 2; slot++) {
+        fixture_fresh_dir(x);
+        build(x, 9, &s);
+        move(x, "log", names[0]);
+        assert_int_equal(discard(x), 0);
+        fixture_open(x);
+        fixture_append_each(x, 1, 5, 1, 10);
+        log_owner_close(x);
+        move(x, "log", names[1]);
+        fixture_open(x);
+        assert_true(fixture_recovered_as(x, RECOVER_DISCARDED));
+        log_owner_kill(x);
+        flip(temp_dir_path(&x->dir, hardstate_name(slot)), 50);
+        move(x, "log", "newest");
+        for (unsigned i = 0; i < 2; i++) {
+            move(x, names[i], "log");
+            assert_int_equal(log_owner_open(x), ERR_CORRUPT);
+            assert_non_null(strstr(x->info.message, "[REPLACED]"));
+            move(x, "log", names[i]);
+        }
+        move(x, "newest", "log");
+        fixture_open(x);
+        log_owner_kill(x);
+    }
+}
+
+/* The new log has no frame that could name the newer hard state. */
+static void test_discard_earlier_hard_state_is_rejected(void **state)
+{
+    struct log_owner *x = *state;
+    struct scene s;
+    make_damaged(x, &s);
+    assert_int_equal(discard(x), 0);
+    fixture_open(x);
+    log_owner_kill(x);
+    move(x, "damaged/hardstate.0", "hardstate.0");
+    assert_int_equal(file_unlink(temp_dir_path(&x->dir, "hardstate.1")), 0);
+    assert_int_equal(log_owner_open(x), ERR_CORRUPT);
+    assert_non_null(strstr(x->info.message, "[HARD_BEHIND]"));
+    assert_int_equal(discard(x), ERR_CORRUPT);
+    assert_non_null(strstr(x->info.message, "older than the log"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -120,6 +177,8 @@ int main(void)
         fixture_test(test_discard_survives_crashes),
         fixture_test(test_discard_of_nothing_reports_the_latest_term),
         fixture_test(test_discard_with_an_older_hard_state_is_refused),
+        fixture_test(test_discard_replaced_logs_are_rejected),
+        fixture_test(test_discard_earlier_hard_state_is_rejected),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

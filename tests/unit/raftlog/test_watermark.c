@@ -125,7 +125,7 @@ static void test_watermark_open_records_what_it_has_read(void **state)
     expect_newest_needed(x);
 }
 
-/* Its frames count from 1 again, so the old watermark must not stay. */
+/* The watermark of a log that is gone must not refuse the next one. */
 static void test_watermark_replaced_log_survives_restart(void **state)
 {
     struct log_owner *x = *state;

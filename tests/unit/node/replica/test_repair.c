@@ -302,6 +302,102 @@ static void test_repair_contradiction_without_entries_is_found(void **state)
     harness_close(&s);
 }
 
+/* ---- parts from before a repair ---- */
+
+static void shell(const char *command)
+{
+    char line[2048];
+    snprintf(line, sizeof line, "cd '%s' && %s", s.dir.path, command);
+    assert_int_equal(system(line), 0);
+}
+
+static void save_parts(void)
+{
+    shell("mkdir old && cp -a log snapshots hardstate.? old");
+}
+
+static void lose_log(void)
+{
+    stop_node();
+    save_parts();
+    shell("rm -r log");
+}
+
+static void lose_snapshot(void)
+{
+    assert_int_equal(raftlog_reset(s.r->log, 9, 2), 0);
+    stop_node();
+    save_parts();
+    shell("rm snapshots/base-*");
+}
+
+static void be_contradicted(void)
+{
+    harness_append(&s, LEADER, 5, 4, 2, 5, "b", 5, 3);
+    harness_settle(&s);
+    assert_true(s.fatal);
+    replica_abandon(s.r);
+    harness_run_jobs(&s);
+    harness_clear_sent(&s);
+    s.fatal = false;
+    save_parts();
+}
+
+/* The node repairs itself, acknowledges an entry of term 6, and votes again. */
+static void repair_and_acknowledge(void (*accident)(void))
+{
+    harness_follow(&s, 9);
+    harness_snapshot(&s);
+    accident();
+    start();
+    assert_true(harness_status(&s).voting_suspended);
+    if (raftlog_last_index(s.r->log) == 0) {
+        harness_append(&s, LEADER, 6, 0, 0, 2, "C", 1, 3);
+        harness_append(&s, LEADER, 6, 1, 1, 2, "b", 6, 3);
+    } else {
+        harness_append(&s, LEADER, 6, 9, 2, 10, "b", 6, 3);
+    }
+    harness_settle(&s);
+    assert_false(harness_status(&s).voting_suspended);
+    stop_node();
+}
+
+/* A candidate with the log from before the repair lacks that entry. */
+static void test_repair_earlier_parts_give_no_vote(void **state)
+{
+    static void (*const accidents[])(void) = {lose_log, lose_snapshot,
+                                              be_contradicted};
+    static const char *const returns[] = {
+        "rm -r log && mv old/log .",
+        "cp -a old/log .",
+        "rm -r snapshots && mv old/snapshots .",
+        "cp -a old/snapshots .",
+        "rm -r log snapshots && mv old/log old/snapshots .",
+        "mv old/hardstate.0 .",
+        "mv old/hardstate.1 ."};
+    (void)state;
+    for (size_t i = 0; i < sizeof accidents / sizeof *accidents; i++) {
+        for (size_t k = 0; k < sizeof returns / sizeof *returns; k++) {
+            repair_and_acknowledge(accidents[i]);
+            shell(returns[k]);
+            start();
+            harness_request_vote(&s, OTHER, 9, 9, 2, false);
+            harness_settle(&s); /* with an empty log, it does not answer */
+            if (harness_count(&s, OTHER, WIRE_REQUEST_VOTE_RESULT) > 0 &&
+                harness_vote_result(&s, OTHER)->vote_granted) {
+                fail_msg("accident %zu, then '%s'", i, returns[k]);
+            }
+            harness_close(&s);
+        }
+        repair_and_acknowledge(accidents[i]);
+        start(); /* the control: nothing returns, and the candidate has all */
+        assert_true(harness_gives_vote(&s, OTHER, 9, 10, 6, false));
+        stop_node();
+        shell("mv old/hardstate.? .");
+        expect_refused("older than the log");
+    }
+}
+
 /* The only voter, with a snapshot from before it promoted nodes 2 and 3. */
 static void grow_and_damage(void)
 {
@@ -586,6 +682,7 @@ int main(void)
         cmocka_unit_test(test_repair_log_without_its_snapshot_is_discarded),
         cmocka_unit_test(test_repair_without_a_manifest_keeps_the_snapshots),
         cmocka_unit_test(test_repair_damaged_votes_are_refused),
+        cmocka_unit_test(test_repair_earlier_parts_give_no_vote),
         cmocka_unit_test(test_repair_of_the_only_voter_is_refused),
         cmocka_unit_test(test_repair_after_growth_does_not_lead),
         cmocka_unit_test(test_repair_after_shrinking_is_refused),
