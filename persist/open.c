@@ -19,6 +19,7 @@
 #include "raftlog/identity.h"
 #include "raftlog/record.h"
 #include "raftlog/recover.h"
+#include "util/mounts.h"
 #include "util/number.h"
 
 enum {
@@ -301,6 +302,7 @@ int wal_private_open(const wal_t *shown, const char *dir, bool sync,
                       "first",
                       dir);
     }
+    rv = rv == 0 ? mounts_check(w->dir, info) : rv;
     rv = rv == 0 ? check_salvage(w, info) : rv;
     rv = rv == 0 ? open_identity(w, info) : rv;
     rv = rv == 0 ? open_log(w, false, info) : rv;

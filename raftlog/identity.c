@@ -129,19 +129,17 @@ static int check(const char *path, const struct identity *wanted,
 
 enum { LOG_HAS_OWN = 1, LOG_HAS_FOREIGN = 2 };
 
-/* file_list_cb. The root of a new file system has only lost+found. */
+/* file_list_cb. */
 static int classify_log_name(void *ctx, const char *name)
 {
-    if (strstr(name, ".seg") != NULL || strcmp(name, "pool") == 0) {
-        *(unsigned *)ctx |= LOG_HAS_OWN;
-    } else if (strcmp(name, "lost+found") != 0) {
-        *(unsigned *)ctx |= LOG_HAS_FOREIGN;
-    }
+    bool is_own = strstr(name, ".seg") != NULL || strcmp(name, "pool") == 0;
+
+    *(unsigned *)ctx |= is_own ? LOG_HAS_OWN : LOG_HAS_FOREIGN;
     return 0;
 }
 
 /* Refuse to create the identity of a directory that has been used. An empty
- * log/ can be a mount point; with snapshots/, it is an unfinished copy. */
+ * log/ together with snapshots/ is an unfinished copy. */
 static int check_unused(const char *data_dir, struct err_info *info)
 {
     static const char *const names[] = {"hardstate.0", "hardstate.1",

@@ -9,6 +9,7 @@
 #include "node/net/server_log.h"
 #include "node/wire/cluster.h"
 #include "raftlog/hardstate.h"
+#include "util/mounts.h"
 
 _Static_assert((int)IDENTITY_FOUNDERS_MAX == (int)CLUSTER_MEMBERS_MAX,
                "the identity holds all founders");
@@ -352,6 +353,7 @@ int data_dir_open(struct data_dir *dir, struct config *config,
     }
     set_handle(dir, opendir(config->data_dir));
     rc = identity_lock(config->data_dir, &dir->lock, info);
+    rc = rc == 0 ? mounts_check(config->data_dir, info) : rc;
     rc = rc == 0 ? check_not_salvaging(config, info) : rc;
     rc = rc == 0 ? identify(dir, config, info) : rc;
     if (rc != 0) {

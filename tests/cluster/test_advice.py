@@ -91,28 +91,59 @@ class Advice(unittest.TestCase):
         node.kill()
         self.assertIn('Lost node', Ctl(CTL)('inspect snapshot', node.dir, code=3))
 
-    def test_empty_mount_at_log_takes_a_new_or_restored_node(self):
+    def test_empty_log_takes_a_new_or_restored_node(self):
         for node in self.c.nodes:
-            (node.dir / 'log/lost+found').mkdir(parents=True)
+            (node.dir / 'log').mkdir(parents=True)
         node = self.start()[0]
         self.c.ctl('backup', self.c.dir / 'backup')
-        (self.c.dir / 'new/log/lost+found').mkdir(parents=True)
+        (self.c.dir / 'new/log').mkdir(parents=True)
         Ctl(CTL)('restore --cluster-name concordkv', self.c.dir / 'backup', '--data-dir',
                  self.c.dir / 'new', '--initial-cluster', f'1={node.peer}')
         Ctl(CTL)('verify', self.c.dir / 'new')
 
-    def test_mount_at_log_is_salvaged_in_a_copy(self):
-        node = self.start()[0]
-        node.kill()
+    def mounted(self, folder, disk, *program):
+        """Return a program that runs while the disk is mounted at the folder."""
         if subprocess.call(['unshare', '-rm', 'true']) != 0:
             self.skipTest('needs a mount namespace')
-        mounted = Ctl('unshare', '-rm', 'sh', '-c', 'mount --bind "$0" "$0" && exec "$@"',
-                      node.dir / 'log', CTL)
-        before = sorted(node.dir.rglob('*'))
-        self.assertIn("with 'cp -a'", mounted('salvage --majority-lost', node.dir, code=3))
-        self.assertEqual(sorted(node.dir.rglob('*')), before)
-        subprocess.run(['cp', '-a', node.dir, self.c.dir / 'copy'], check=True)
-        Ctl(CTL)('salvage --majority-lost', self.c.dir / 'copy')
+        return Ctl('unshare', '-rm', 'sh', '-c', 'mount --bind "$0" "$1" && shift && exec "$@"',
+                   disk, folder, *program)
+
+    def test_folder_on_another_disk_is_moved_back(self):
+        for node, name in zip(self.start(), ('log', 'snapshots', 'log')):
+            self.c.ctl('compact', at=[node])
+            node.kill()
+            folder, disk = node.dir / name, self.c.dir / f'disk-{node.dir.name}'
+            folder.rename(disk)
+            at = folder
+            if node is self.c.nodes[2]:  # a link leads to the disk
+                folder.symlink_to(at := self.c.dir / 'mnt')
+            at.mkdir()
+            (at / 'hidden').touch()
+            before = sorted(node.dir.rglob('*'))
+            said = self.mounted(at, disk, PROGRAM)('--data-dir', node.dir, code=1)
+            step, = re.findall('`(.*)`', said)
+            self.assertIn(step, self.mounted(at, disk, CTL)('salvage --majority-lost', node.dir,
+                                                            code=3))
+            self.assertEqual(sorted(node.dir.rglob('*')), before)
+            self.mounted(at, disk, 'sh', '-c', f'cd "$0" && {step}')('', node.dir)
+            self.assertTrue((node.dir / f'{name}.old/hidden').exists())
+            node.start()
+            self.expect_recovered()
+            self.assertNotIn('repair_started', node.logged())
+            self.c.ctl('put k kept')
+
+    def test_empty_mount_is_rejected_in_a_new_directory(self):
+        new, disk = self.c.dir / 'new', self.c.dir / 'disk'
+        (new / 'log').mkdir(parents=True)
+        (disk / 'lost+found').mkdir(parents=True)
+        node = self.start()[0]
+        node.kill()
+        self.assertIn('remove that mount', self.mounted(new / 'log', disk, PROGRAM)(
+            '--id 1 --data-dir', new, code=1))
+        (new / 'LOCK').unlink()
+        self.assertIn('remove that mount', self.mounted(new / 'log', disk, CTL)(
+            'restore --cluster-name new', node.dir, '--data-dir', new,
+            '--initial-cluster', f'1={node.peer}', code=2))
 
     def test_nodes_that_refuse_the_login_are_not_missing(self):
         first, *others = self.start()

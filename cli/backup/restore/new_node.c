@@ -13,6 +13,7 @@
 #include "node/snapshots/restore.h"
 #include "node/store/source.h"
 #include "raftlog/identity.h"
+#include "util/mounts.h"
 
 /* ---- snapshot ---- */
 
@@ -254,7 +255,7 @@ static int end_move(struct store *store)
     return rv;
 }
 
-/* ctx: the directory, whose log/ can be an empty mount point; NULL in log/. */
+/* ctx: the directory, which can have an empty log/; NULL in log/. */
 static int is_used(void *ctx, const char *name)
 {
     char log[FILE_PATH_MAX];
@@ -305,7 +306,11 @@ int new_node_write(const char *dir, const struct new_node *given,
 {
     struct new_node copy = *given, *node = &copy;
     char snapshots[FILE_PATH_MAX], log[FILE_PATH_MAX];
-    int rv = file_make_dir_durable(dir);
+    int rv = mounts_check(dir, info);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = file_make_dir_durable(dir);
     rv = rv == 0 && !node->has_other_files ? new_node_check_empty(dir) : rv;
     rv = rv == 0 ? file_path(snapshots, dir, "snapshots") : rv;
     /* With these two folders and no identity, a node refuses to start. */

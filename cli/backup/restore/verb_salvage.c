@@ -17,7 +17,6 @@
  * step. The state must match KEPT, or a call with fewer directories could lose
  * writes. */
 #include <errno.h>
-#include <fcntl.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -32,6 +31,7 @@
 #include "cli/output/text.h"
 #include "cli/verb/verb.h"
 #include "raftlog/identity.h"
+#include "util/mounts.h"
 #include "util/number.h"
 #include "util/old_files.h"
 #include "util/tree.h"
@@ -274,22 +274,6 @@ static int repeat(struct job *j, struct err_info *info)
     return rv;
 }
 
-/* Step 3 cannot rename a mount point, and would leave a node that cannot start.
- */
-static int check_log_can_move(const char *dir, struct err_info *info)
-{
-    char log[FILE_PATH_MAX];
-    struct statx st;
-    (void)file_path(log, dir, "log");
-    return statx(AT_FDCWD, log, AT_SYMLINK_NOFOLLOW, 0, &st) == 0 &&
-                   (st.stx_attributes & STATX_ATTR_MOUNT_ROOT) != 0
-               ? err_set(info, ERR_INVALID,
-                         "%s is a mount point: copy the whole directory with "
-                         "'cp -a', and salvage and use the copy",
-                         log)
-               : 0;
-}
-
 static int run(struct job *j, struct err_info *info)
 {
     bool is_alone = false;
@@ -308,7 +292,6 @@ static int run(struct job *j, struct err_info *info)
     if (rv == 0 || rv == ERR_CORRUPT) {
         rv = salvage_load(&j->request, &j->salvage, info);
     }
-    rv = rv == 0 ? check_log_can_move(j->dir, info) : rv;
     return rv == 0 && !j->options->dry_run ? replace_node(j, info) : rv;
 }
 
@@ -583,6 +566,7 @@ int verb_salvage(const struct invocation *in)
     (void)file_path(j.folder, j.dir, IDENTITY_SALVAGE_FOLDER);
     owner_adopt(j.dir);
     int rv = lock_dirs(&j, &info);
+    rv = rv == 0 ? mounts_check(j.dir, &info) : rv;
     rv = rv == 0 ? run(&j, &info) : rv;
     if (rv != 0) {
         code = verb_fail(EXIT_CODE_REFUSED, "%s; %s", info.message,

@@ -107,12 +107,10 @@ static void test_identity_with_a_foreign_log_is_rejected(void **state)
     assert_non_null(strstr(x->info.message, "another program"));
 }
 
-static void test_identity_with_an_empty_mount_at_log_is_created(void **state)
+static void test_identity_with_an_empty_log_is_created(void **state)
 {
     struct log_owner *x = *state;
     assert_int_equal(file_make_dir(temp_dir_path(&x->dir, "log")), 0);
-    assert_int_equal(file_make_dir(temp_dir_path(&x->dir, "log/lost+found")),
-                     0);
     assert_int_equal(open_identity(x), 0);
 }
 
@@ -204,7 +202,7 @@ int main(void)
         test(test_identity_of_new_directory_without_ids_fails),
         test(test_identity_missing_with_a_log_is_rejected),
         test(test_identity_with_a_foreign_log_is_rejected),
-        test(test_identity_with_an_empty_mount_at_log_is_created),
+        test(test_identity_with_an_empty_log_is_created),
         test(test_identity_with_any_damage_is_rejected),
         test(test_identity_after_a_crash_is_absent_or_complete),
         test(test_identity_at_later_start_syncs_directory),
