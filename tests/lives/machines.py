@@ -21,7 +21,7 @@ class Programs:
         self.is_old = '--join' not in text  # release 0.2, which has other procedures
         version = subprocess.run([self.server, '--version'], capture_output=True, text=True,
                                  timeout=WAIT_S, check=True).stdout.split()[1]
-        self.can_mix = [int(n) for n in version.split('.')[:2]] >= [1, 2]
+        self.can_mix = [int(n) for n in version.split('.')[:2]] >= [1, 3]
 
 
 class Machine(Node):

@@ -586,7 +586,7 @@ def upgrade_by_restore(c, rng, programs):
 
 
 def upgrades_from(programs):
-    """Return the ways to upgrade, the usual one first. Before 1.2, all need an outage."""
+    """Return the ways to upgrade, the usual one first. Before 1.3, all need an outage."""
     if not programs.can_mix:
         return [upgrade_at_once] * 3 + [upgrade_by_restore]
     return [upgrade_rolling] * 3 + [upgrade_at_once, upgrade_with_a_loss, upgrade_by_restore]

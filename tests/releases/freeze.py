@@ -345,6 +345,7 @@ def freeze_data(scratch):
                 'segments': segments.freeze(PROGRAMS, top, scratch),
                 'salvage': salvages.freeze(PROGRAMS, top, scratch),
                 'joined': salvages.freeze_joined(PROGRAMS, top, scratch),
+                'partial': salvages.freeze_partial(PROGRAMS, top, scratch),
                 'successors': successors.freeze(PROGRAMS, top, scratch),
                 'marks': marks.freeze(PROGRAMS, top, scratch),
                 'volumes': volumes.freeze(PROGRAMS, top, scratch)}
@@ -412,6 +413,9 @@ def freeze_names(scratch, verbs):
         found |= names.of_json(cluster, verbs)
     with Cluster(PROGRAMS, scratch / 'launcher', launcher.NET) as cluster:
         directives = launcher.list_directives(SOURCE, cluster, options)
+        # The launcher does not list those that it ignores with a warning.
+        directives |= {line for path in HERE.glob('*/names.txt')
+                       for line in path.read_text().splitlines() if line.startswith('directive ')}
         launcher.check_directives(cluster, directives)
     found |= directives | launcher.list_variables(SOURCE) | launcher.list_image_variables(SOURCE)
     (OUT / 'names.txt').write_text(''.join(f'{line}\n' for line in sorted(found)))

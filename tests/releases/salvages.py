@@ -71,6 +71,19 @@ def freeze(programs, top, scratch):
     return {'kept': kept, 'report': report, 'done': write_later(programs, folder / 'done', kept)}
 
 
+def freeze_partial(programs, top, scratch):
+    """Interrupt `salvage --partial` of a copy of `embedded`. Return a complete report."""
+    damaged = scratch / 'partial'
+    shutil.copytree(top / 'embedded', damaged / '1')
+    segment, = (path for path in damaged.glob('1/log/*.seg') if b'textxxxx' in path.read_bytes())
+    segment.write_bytes(segment.read_bytes().replace(b'textxxxx', bytes(8)))
+    interrupt(programs, damaged, top / 'partial', ['salvaging/PARTIAL', 'salvaging/MOVED'], scratch,
+              '--partial')
+    report = salvage(programs, damaged / '1', '--partial')
+    assert 'lost_ranges' in report, report
+    return report
+
+
 def write_survivors(programs, directory):
     """Only node 2 has the last writes, because node 3 is lost. Return its contents."""
     with Cluster(programs, directory, NET) as cluster:
