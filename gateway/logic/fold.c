@@ -14,10 +14,9 @@ bool fold_is_possible(const struct caller *c)
     const struct node *node = gateway_serving(c->gateway);
     const struct settings *s = &c->settings;
 
-    return node != NULL && node->takes_transactions &&
-           !caller_is_anonymous(c, node) && !gate_is_closed(c) &&
-           list_is_empty(&s->subscribed) && list_is_empty(&s->tracking) &&
-           !s->is_monitor;
+    return node != NULL && !caller_is_anonymous(c, node) &&
+           !gate_is_closed(c) && list_is_empty(&s->subscribed) &&
+           list_is_empty(&s->tracking) && !s->is_monitor;
 }
 
 bool fold_may_be_transaction(struct bytes data)

@@ -8,11 +8,8 @@
 #define BEGUN "+OK\r\n+QUEUED\r\n"
 #define RESULT "*1\r\n:1\r\n"
 
-/* This node takes over. Unless it is of release 1.2, it takes folded calls. */
-static void lead(unsigned node, uint8_t options)
+static void lead(unsigned node)
 {
-    put(node, (struct link_head){.kind = LINK_OPTIONS, .flags = options},
-        bytes_of(""));
     put_status(node, LEADS, 1 + node);
 }
 
@@ -27,7 +24,7 @@ static struct caller *open_folded(void)
 {
     struct caller *c;
 
-    lead(0, LINK_TAKES_TRANSACTIONS);
+    lead(0);
     c = open_client(MULTI INCR EXEC);
     put_changed("+OK\r\n");
     assert_int_equal(take_requests(FOLDED), 1);
@@ -80,7 +77,7 @@ static void test_fold_unusual_transaction_is_not_folded(void **state)
 static void test_fold_transaction_above_the_limit_is_not_folded(void **state)
 {
     (void)state;
-    lead(0, LINK_TAKES_TRANSACTIONS);
+    lead(0);
     for (unsigned n = 255; n >= 254; n--) {
         struct buffer text = {0};
 
@@ -137,7 +134,7 @@ static void test_fold_call_waits_for_its_restored_watches(void **state)
     put_to(c, LINK_REPLY, "+OK\r\n");
     expect(c, BEGUN RESULT "+OK\r\n");
     send_text(c, MULTI GET EXEC);
-    lead(1, LINK_TAKES_TRANSACTIONS);
+    lead(1);
     put_to(c, LINK_REPLY, "+OK\r\n");
     assert_int_equal(take_requests(FOLDED), 0);
     put_to(c, LINK_REPLY, "+OK\r\n");
@@ -168,7 +165,7 @@ static void test_fold_stored_reply_is_recovered(void **state)
     struct caller *c = open_folded();
 
     (void)state;
-    lead(1, 0);
+    lead(1);
     put_stored(0, 1, RESULT);
     put_changed("+OK\r\n");
     expect(c, BEGUN RESULT);
@@ -180,27 +177,13 @@ static void test_fold_lost_transaction_is_repeated_singly(void **state)
     struct caller *c = open_folded();
 
     (void)state;
-    lead(1, 0);
+    lead(1);
     put_changed("+OK\r\n");
     assert_int_equal(take_requests("INCR"), 1);
     put_to(c, LINK_REPLY, "+OK\r\n");
     put_to(c, LINK_REPLY, "+QUEUED\r\n");
     put_to(c, LINK_REPLY, RESULT);
-    send_text(c, MULTI INCR EXEC);
     expect(c, BEGUN RESULT);
-    assert_int_equal(take_requests("exec"), 1);
-    assert_int_equal(gateway->stats.n_folded, 1);
-}
-
-static void test_fold_unsent_call_is_unfolded_for_an_old_node(void **state)
-{
-    (void)state;
-    lead(0, LINK_TAKES_TRANSACTIONS);
-    (void)open_client(MULTI INCR EXEC);
-    assert_int_equal(gateway->stats.n_folded, 1);
-    lead(1, 0);
-    put_changed("+OK\r\n");
-    assert_int_equal(take_requests("exec"), 1);
 }
 
 static void test_fold_call_of_an_ended_session_is_repeated(void **state)
@@ -232,7 +215,7 @@ static void test_fold_overdue_unsent_call_fails_in_each_part(void **state)
     struct bytes out;
 
     (void)state;
-    lead(0, LINK_TAKES_TRANSACTIONS);
+    lead(0);
     c = open_client(MULTI INCR EXEC);
     gateway_node_failed(gateway, 0, "closed");
     wait_until(now_ms + 2 * WAIT_MS);
@@ -283,7 +266,6 @@ int main(void)
         TEST(test_fold_transaction_ends_the_watches),
         TEST(test_fold_stored_reply_is_recovered),
         TEST(test_fold_lost_transaction_is_repeated_singly),
-        TEST(test_fold_unsent_call_is_unfolded_for_an_old_node),
         TEST(test_fold_call_of_an_ended_session_is_repeated),
         TEST(test_fold_overdue_call_in_doubt_is_unknown),
         TEST(test_fold_overdue_unsent_call_fails_in_each_part),
