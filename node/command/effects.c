@@ -159,6 +159,7 @@ int effects_decode(struct byte_reader *r, struct effects *out,
         if (rc != 0) {
             return rc;
         }
+        out->n_requests += e.begins_request;
         out->has_reads |= e.kind == EFFECT_READ;
         out->argc_max = e.argc > out->argc_max ? e.argc : out->argc_max;
     }

@@ -59,7 +59,8 @@ struct effects {
     /* The number of effects, and the largest argc among them; set by
      * effects_decode. */
     uint32_t n, argc_max;
-    bool has_reads; /* EFFECT_READ; set likewise */
+    uint32_t n_requests; /* effects with begins_request; set likewise */
+    bool has_reads;      /* EFFECT_READ; set likewise */
 };
 
 /* Encode an effect and append it to `out`. Sets out->failed if out of

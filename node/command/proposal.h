@@ -120,12 +120,22 @@ void proposal_clear(struct proposal *p);
 typedef void proposal_visit_cb(void *ctx, const struct command *c,
                                uint32_t argc, const struct bytes *argv);
 void proposal_visit(const struct proposal *p, proposal_visit_cb *cb, void *ctx);
+/* How many writes it stands for in the limits of unapplied work. */
+static inline uint32_t proposal_n_writes(const struct proposal *p)
+{
+    uint32_t n = p->transaction.is_batch ? p->transaction.n_commands
+                                         : p->effects.n_requests;
+
+    return n > 0 ? n : 1;
+}
 /* The version of a decoded proposal. */
 const struct version *proposal_version(const struct proposal *p);
 /* Whether a decoded proposal has a command with this flag. */
 bool proposal_calls(const struct proposal *p, uint64_t flag);
 /* needs_trial of an encoded proposal. */
 bool proposal_needs_trial(const void *payload, size_t size);
+/* Whether an encoded proposal is a batch without a stamp. */
+bool proposal_is_direct_batch(const void *payload, size_t size);
 /* Whether the head of a payload is that of a request with this origin and id.
  * The rest is not checked. */
 bool proposal_is_request(struct bytes payload, uint64_t origin,

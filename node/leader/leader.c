@@ -66,24 +66,33 @@ enum write_space leader_space_of(const struct leader *l,
                : WRITE_SPACE_DELETES;
 }
 
-/* Errors: ERR_BUSY, ERR_NOSPACE. */
+/* Near the limit of memory or disk, the reserves depend on each command. So a
+ * batch is declined there. Errors: ERR_BUSY, ERR_NOSPACE, ERR_MEMORY. */
 static int check_limits(struct leader *l, const struct proposal *p,
                         uint32_t size)
 {
     const struct unlogged *u = &l->unlogged;
+    bool is_batch = p->transaction.is_batch;
     int rv = leader_check_space(l, size, WRITE_SPACE_GROWS);
 
     if (rv != 0) { /* only then is it worth reading the commands */
         rv = leader_check_space(l, size, leader_space_of(l, p));
+        if (rv == 0 && is_batch &&
+            proposal_calls(p, COMMAND_DENYOOM | COMMAND_TRIAL)) {
+            return ERR_NOSPACE;
+        }
+    }
+    if (is_batch && !leader_has_ample_memory(l, proposal_growth(p).bytes)) {
+        return ERR_MEMORY;
     }
     /* While a snapshot is loaded, the size of the data is not known. Sweeps
      * have their own limit, so that clients cannot crowd them out. */
     if (rv == 0 &&
         (replica_is_loading(l->replica) || !cluster_time_is_known(l->replica) ||
          (p->kind != PROPOSAL_SWEEP &&
-          !replica_has_window(l->replica,
-                              l->writes.n + u->batched.n + u->reads.n,
-                              l->writes.bytes + u->bytes)))) {
+          !replica_has_window(
+              l->replica, l->writes.n + u->batched.n + u->reads.n,
+              l->writes.bytes + u->bytes, l->memory.growth.n_batched)))) {
         return ERR_BUSY;
     }
     return rv;

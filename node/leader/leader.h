@@ -86,7 +86,9 @@ bool leader_lacks_space(struct leader *l);
  * The outcome comes by replica_events.applied or leader_events.unlogged. It is
  * never applied if an entry of a higher term is applied first. Errors: those of
  * replica_check_term and replica_check_space; ERR_BUSY retry after
- * replica_events.room; ERR_MEMORY; ERR_INVALID; ERR_NOMEM. */
+ * replica_events.room; ERR_MEMORY; ERR_INVALID; ERR_NOMEM. A batch gets
+ * ERR_MEMORY or ERR_NOSPACE near those limits: it is "declined", and its
+ * requests must be proposed singly. */
 int leader_propose(struct leader *l, uint64_t term, void *payload,
                    uint32_t size);
 /* As leader: whether a write that is proposed now finds the ACL users whose
@@ -113,6 +115,8 @@ uint64_t leader_clock(struct leader *l);
 
 /* For oom_refuses. It includes the queued writes only while this node leads. */
 struct oom_memory leader_memory(const struct leader *l);
+/* Whether leader_memory with more_bytes is not near its limit (oom_is_near). */
+bool leader_has_ample_memory(const struct leader *l, uint64_t more_bytes);
 /* The limit that this node sends to its peers; 0: none. */
 uint64_t leader_own_memory_max(const struct leader *l);
 /* Lower memory_max until the next call, so that the data can grow by at most

@@ -68,8 +68,6 @@ void memory_tried(struct leader *l, uint64_t bytes);
 /* A trial has replayed all unapplied entries, which have added these bytes.
  * Trials may overlap without end, so stop counting those that are applied. */
 void memory_replayed(struct leader *l, uint64_t bytes);
-/* Whether the data is not near its limit (oom_is_near). */
-bool memory_is_ample(const struct leader *l);
 /* Call when all tried requests are submitted, as entries up to last_index. */
 void memory_submitted(struct leader *l, uint64_t last_index);
 /* Stop counting the expected growth of a proposal that leaves the queue without

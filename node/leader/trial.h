@@ -56,7 +56,8 @@ struct trial {
     /* How many queued requests the trial has begun, including the running
      * request. */
     size_t n_begun;
-    int error; /* an error after which the node must exit */
+    size_t n_unchanged; /* its writes that need no entry */
+    int error;          /* an error after which the node must exit */
     /* The replicated clock after the requests that have run so far. */
     uint64_t clock_ms;
     /* A trial does not store the replies for gateways, so the map of

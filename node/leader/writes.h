@@ -32,11 +32,12 @@ enum write_state {
     WRITE_STATES
 };
 
-/* What writes can add to the data, beyond their own size. */
+/* What writes can add to the data, beyond their own size, and to the work. */
 struct write_growth {
     uint64_t bytes;
     uint64_t n_copies; /* of keys */
     uint64_t n_moves;  /* of elements, each of which makes another key larger */
+    uint64_t n_batched; /* writes beyond one for each entry */
 };
 
 struct queued_write {

@@ -3,7 +3,7 @@
  * A gateway sends its batch as LINK_BATCH. The requests also share the reply
  * that the cluster stores for a failover (node/command/stamp.h), which includes
  * the results of their reads. The batch ends before the first request that
- * would fail a check, has a large reply, or needs more than its log entry. It
+ * would fail a check, has a large reply, or cannot be grouped (group.h). It
  * ends after a request that may wake a blocked client, or once it has much
  * work. The reply is one of these:
  * - An array with one element for each command that has run, possibly none.
@@ -11,7 +11,7 @@
  * transaction with a script fails, its -EXECABORT is the element of its MULTI,
  * and the last one.
  * - An error or +DECLINED. Nothing has run, and the gateway sends the requests
- * singly. So each gets its own refusal, as when the memory or a disk is full.
+ * singly. So each gets its own refusal, as near the limit of memory or disk.
  *
  * Thread: the loop. */
 #ifndef NODE_LINK_BATCH_H
@@ -21,8 +21,15 @@
 
 /* Whether the arguments of a LINK_BATCH are well formed. */
 bool batch_is_valid(uint32_t argc, const struct bytes *argv);
+/* The command of these arguments, if it passes every check of session_submit;
+ * else NULL. Changes only core.scratch. */
+typedef const struct command *batch_check_cb(struct session *session,
+                                             uint32_t argc,
+                                             const struct bytes *argv,
+                                             bool is_in_multi);
 /* Call it between service_hold and service_release. argv is borrowed, and
  * valid. */
-void batch_submit(struct session *session, const struct bytes *argv);
+void batch_submit(struct session *session, const struct bytes *argv,
+                  batch_check_cb *check);
 
 #endif

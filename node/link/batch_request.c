@@ -3,120 +3,37 @@
 
 #include <stdlib.h>
 
-#include "node/client/blocking/blocked_early.h"
-#include "node/client/client.h"
-#include "node/command/rights.h"
-#include "node/link/link.h"
 #include "node/resp/resp.h"
-#include "node/session/errors.h"
-#include "node/session/queue.h"
 
-bool batch_is_allowed(const struct session *session)
+void batch_add(struct request *r, const struct command *c, uint8_t db,
+               uint32_t argc, const struct bytes *argv)
 {
-    const struct core *s = session->core;
-    const struct client *c = client_of(session);
-    struct oom_memory memory;
+    struct batch *b = r->ctx;
+    size_t before = buffer_size(&b->encoded);
 
-    if (!core_can_serve(s) || s->refusal[0] != '\0' ||
-        s->clients->pause.until_ms != 0 || dispute_is_open(s) ||
-        !access_is_authenticated(session) || c->transaction.queue != NULL ||
-        c->watches.n > 0 || c->watches.broken || client_tracks_next(session) ||
-        (subscriber_count(&c->subscriber) > 0 && !session->resp3)) {
-        return false;
+    transaction_put_command(&b->encoded, c, argc, argv);
+    if (b->n > 0) {
+        request_count_more(r, 1, buffer_size(&b->encoded) - before);
+    } else {
+        request_count(r, buffer_size(&b->encoded));
     }
-    memory = leader_memory(s->leader);
-    return !oom_is_near(&memory);
+    b->members[b->n++] = (struct batch_member){.command = c, .db = db};
 }
 
-/* In a batch, PUBLISH does not wait for the reports of other nodes. It counts
- * on the leader if the batch has a script, or else on this node. */
-static bool counts_all_receivers(struct core *s)
+void batch_mark_request(struct batch *b, bool writes)
 {
-    return !publish_count_has_peers(s) && !links_await_subscribers(s) &&
-           (replica_is_leader(s->replica) ||
-            s->clients->channels.n_listeners == 0);
+    b->members[b->n - 1].is_write = writes;
+    b->members[b->n - 1].is_read = !writes;
 }
 
-bool batch_may_take(struct session *session, const struct command *c,
-                    uint32_t argc, const struct bytes *argv, bool is_in_multi,
-                    uint64_t *cost)
+void batch_count_pending(struct request *r)
 {
-    const struct rights *rights = access_rights(session);
-    struct core *s = session->core;
-    struct bytes denied;
+    struct batch *b = r->ctx;
 
-    if (rights != NULL) {
-        uint64_t n_steps = 0;
-        enum rights_result result =
-            rights_check(rights, c, argc, argv, &denied, &n_steps);
-
-        core_charge_work(s, n_steps);
-        *cost += n_steps;
-        if (result != RIGHTS_ALLOWED ||
-            (!is_in_multi && popped_needs_record(rights, c, argc, argv))) {
-            return false;
-        }
+    for (unsigned i = 0; i < b->n; i++) {
+        b->n_writes += b->members[i].is_write;
     }
-    if (c->code == (is_in_multi ? COMMAND_CODE_EXEC : COMMAND_CODE_MULTI)) {
-        return true;
-    }
-    /* Every node would run LCS, whose cost cost_of does not cover. */
-    return transaction_may_batch(c) && c->code != COMMAND_CODE_LCS &&
-           (command_called_flags(c, argc, argv) & COMMAND_AFTER_EXEC) == 0 &&
-           ((c->flags & COMMAND_PUBLISHES) == 0 || counts_all_receivers(s));
-}
-
-bool batch_ends_after(struct session *session, const struct command *c,
-                      uint32_t argc, const struct bytes *argv, unsigned db)
-{
-    struct core *s = session->core;
-    bool is_script = (c->flags & COMMAND_TRIAL) != 0;
-
-    if (c->code == COMMAND_CODE_SELECT) {
-        return false; /* the later commands are checked in their database */
-    }
-    return is_script ? !list_is_empty(&s->clients->monitors.all)
-                     : blocked_may_wake(s, db, c, argc, argv);
-}
-
-struct batch *batch_new(size_t n_max)
-{
-    struct batch *b = malloc(sizeof *b + n_max * sizeof *b->members);
-
-    if (b != NULL) {
-        *b = (struct batch){.n = 0};
-    }
-    return b;
-}
-
-void batch_offer(struct batch *b, unsigned i, const struct command *c,
-                 uint8_t db)
-{
-    b->members[i] = (struct batch_member){.command = c, .db = db};
-}
-
-void batch_take(struct batch *b, unsigned n, uint64_t flags, uint64_t cost,
-                uint64_t scan_work)
-{
-    b->n = n;
-    b->flags = flags;
-    b->cost = cost;
-    b->scan_work = scan_work;
-}
-
-void batch_encode(struct batch *b, unsigned i, uint32_t argc,
-                  const struct bytes *argv)
-{
-    transaction_put_command(&b->encoded, b->members[i].command, argc, argv);
-}
-
-void batch_mark_request(struct core *s, struct batch *b, unsigned i,
-                        bool writes)
-{
-    b->members[i].is_write = writes;
-    b->members[i].is_read = !writes;
-    b->n_writes += writes;
-    s->stats.n_batched_writes += writes;
+    r->core->stats.n_batched_writes += b->n_writes;
 }
 
 int batch_propose(struct request *r)
@@ -147,15 +64,17 @@ uint64_t batch_waited_us(const struct request *r)
                               : 0;
 }
 
-struct bytes batch_count_reply(struct core *s, const struct command *c,
+struct bytes batch_count_reply(struct core *s, const struct batch_member *m,
+                               enum call_tally tally, uint64_t waited_us,
                                struct bytes replies)
 {
     struct bytes reply = {replies.data, resp_skip(replies, 1)};
 
-    if (reply.data[0] == '-') {
-        core_count_error(s, reply);
-        errors_count_call(core_calls(s, c), reply);
-    }
+    calls_count(s, &(struct call_event){m->command, tally, .reply = reply,
+                                        .latency = m->is_write  ? &s->write_us
+                                                   : m->is_read ? &s->read_us
+                                                                : NULL,
+                                        .waited_us = waited_us});
     return bytes_after(replies, reply.size);
 }
 
@@ -169,15 +88,21 @@ void batch_release(struct request *r)
 }
 
 struct request *batch_line_up(struct session *session,
-                              const struct handler *handler, struct batch *b)
+                              const struct handler *handler, size_t n_max,
+                              uint64_t cost)
 {
-    struct request *r = request_new(session, command_by_code(COMMAND_CODE_EXEC),
-                                    REQUEST_WRITE, handler, 0, NULL);
+    struct batch *b = malloc(sizeof *b + n_max * sizeof *b->members);
+    struct request *r =
+        b != NULL ? request_new(session, command_by_code(COMMAND_CODE_EXEC),
+                                REQUEST_WRITE, handler, 0, NULL)
+                  : NULL;
 
     if (r == NULL) {
         free(b);
+        session_kill(session);
         return NULL;
     }
+    *b = (struct batch){.cost = cost};
     request_set_ctx(r, b, false);
     request_time(r);
     request_line_up(r);

@@ -1,15 +1,16 @@
 /* Collects the writes of a direct client's pipeline in one log entry.
  *
- * The client's later writes do not wait for that batch, so the batch cannot be
- * repeated singly. It therefore takes only commands that the leader refuses
- * alike: short writes of the default user that add data. Each gets the error of
- * its batch.
+ * The client's later writes do not wait for that batch. If the leader declines
+ * it, or its user loses rights, node/session/forward.c replaces it by single
+ * writes in its place. Each command gets any other error of its batch.
  *
  * Thread: the loop. */
 #ifndef NODE_LINK_DIRECT_BATCH_H
 #define NODE_LINK_DIRECT_BATCH_H
 
 #include "node/session/session.h"
+
+enum { DIRECT_COMMAND_BYTES_MAX = 2 * 1024 };
 
 /* Add a checked write of a direct client to a batch. Returns false if it must
  * run singly. argv is borrowed. */

@@ -8,6 +8,7 @@
 #ifndef NODE_LINK_GATEWAY_CLIENT_H
 #define NODE_LINK_GATEWAY_CLIENT_H
 
+#include "node/link/batch.h"
 #include "node/link/link.h"
 
 enum {
@@ -27,6 +28,7 @@ struct gateway_client_host {
                   const struct bytes *argv);
     bool (*submit)(struct session *session, uint32_t argc,
                    const struct bytes *argv);
+    batch_check_cb *check;
     void (*refuse)(struct session *session, const char *error);
     void (*fail)(struct session *session, const char *error);
     void (*end)(struct session *session);

@@ -23,6 +23,7 @@ struct apply {
     uint64_t found_last;  /* the last index of the log when it was opened */
     uint64_t n_expired;   /* keys that sweeps have deleted since the start */
     uint64_t work_us;     /* the time spent on applying since the start */
+    uint64_t n_batched;   /* applied writes beyond one for each entry */
     bool reading;         /* entries are being read from disk */
     bool more;            /* the next loop iteration continues */
     bool awaits_snapshot; /* stopped by memory_awaits_snapshot */

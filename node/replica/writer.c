@@ -58,11 +58,13 @@ int replica_check_space(struct replica *r, uint64_t queued_bytes, uint64_t size,
  * (node/session/intake.h). The leader's own thus leave space for others. */
 enum { UNAPPLIED_WINDOWS = 6 };
 
-bool replica_has_window(const struct replica *r, uint64_t n, uint64_t bytes)
+bool replica_has_window(const struct replica *r, uint64_t n, uint64_t bytes,
+                        uint64_t n_batched)
 {
     return n + number_excess(r->driver.last_submitted, r->apply.commit) <
                r->options.uncommitted_entries_max &&
-           n + number_excess(r->driver.last_submitted, r->apply.index) <
+           n + n_batched +
+                   number_excess(r->driver.last_submitted, r->apply.index) <
                UNAPPLIED_WINDOWS * machine_window(r->machine) &&
            bytes + r->writer.unapplied_bytes < r->options.uncommitted_bytes_max;
 }

@@ -67,8 +67,10 @@ int replica_check_space(struct replica *r, uint64_t queued_bytes, uint64_t size,
                         enum write_space use);
 /* Whether another write may wait, in addition to n with this many bytes that
  * are not submitted. It limits the uncommitted entries, and the bytes and the
- * work of the unapplied ones. */
-bool replica_has_window(const struct replica *r, uint64_t n, uint64_t bytes);
+ * work of the unapplied ones. n_batched: the further writes in the batches
+ * among all those. */
+bool replica_has_window(const struct replica *r, uint64_t n, uint64_t bytes,
+                        uint64_t n_batched);
 /* A write was refused: call events.room when it may be accepted. */
 void replica_await_space(struct replica *r);
 

@@ -18,7 +18,7 @@
 #include "node/service/features.h"
 #include "node/link/gateway_client.h"
 #include "node/session/advance.h"
-#include "node/session/errors.h"
+#include "node/session/calls.h"
 #include "node/session/timeout.h"
 #include "util/number.h"
 
@@ -153,12 +153,10 @@ static void on_called(void *ctx, const struct eval_call *call)
         denial_add_call(s, call);
         return;
     }
-    core_count_call(s, call->command);
-    core_calls(s, call->command)->us += call->us;
-    core_calls(s, call->command)->n_failed += call->has_failed;
-    if (!list_is_empty(&s->clients->monitors.all)) {
-        monitor_show_call(s, call);
-    }
+    calls_count(s, &(struct call_event){
+                       call->command, CALL_ACCEPTED, .db = call->db,
+                       .argc = call->argc, .argv = call->argv,
+                       .has_failed = call->has_failed, .run_us = call->us});
 }
 
 static void on_looked_up(void *ctx, const struct command_env *env)

@@ -100,6 +100,21 @@ void core_refuse_clients(struct core *s, const char *reason)
     }
 }
 
+void core_set_monitor(struct core *s, core_monitor_cb *monitor)
+{
+    s->monitor = monitor;
+}
+
+void core_set_holds(struct core *s, core_holds_cb *holds)
+{
+    s->holds = holds;
+}
+
+void core_set_submitted(struct core *s, const struct command *command)
+{
+    s->submitted = command;
+}
+
 void core_set_held(struct core *s, bool held)
 {
     assert(!held || !s->held);
@@ -245,15 +260,16 @@ void core_new_budget(struct core *s)
 
 /* ---- counters ---- */
 
-static void measure_rate(struct core *s, uint64_t now_ms)
+uint64_t core_measure_rate(struct core *s)
 {
-    uint64_t ms = now_ms - s->rate_ms;
+    uint64_t now_ms = core_now_ms(s), ms = now_ms - s->rate_ms;
     if (ms >= 1000) {
         s->stats.commands_per_s =
             (s->stats.n_commands - s->rate_from) * 1000 / ms;
         s->rate_ms = now_ms;
         s->rate_from = s->stats.n_commands;
     }
+    return now_ms;
 }
 
 void core_count_limit(struct core *s, struct bytes reply)
@@ -298,33 +314,6 @@ void core_log_missing_command(struct core *s, uint32_t argc,
     if (absent_is_first(&s->missing, argc, argv, name)) {
         node_io_event(&s->io, EVENT_WARN, "command_missing name=%s", name);
     }
-}
-
-void core_count_error(struct core *s, struct bytes reply)
-{
-    errors_count(&s->stats, reply);
-    core_count_limit(s, reply);
-}
-
-uint64_t core_count_command(struct core *s)
-{
-    uint64_t now_ms = core_now_ms(s);
-    s->stats.n_commands++;
-    measure_rate(s, now_ms);
-    return now_ms;
-}
-
-void core_defer_call(struct core *s, const struct command *command)
-{
-    core_calls(s, command)->n--;
-    s->stats.n_commands--;
-    s->rate_from -= s->rate_from > s->stats.n_commands;
-}
-
-void core_count_call(struct core *s, const struct command *command)
-{
-    core_calls(s, command)->n++;
-    s->stats.n_commands++;
 }
 
 void core_time_call(struct core *s, const struct command *command, uint64_t us)

@@ -55,6 +55,13 @@ struct admin;
 struct clients;
 struct links;
 
+/* Show a command to the clients of MONITOR; see struct call_event. */
+typedef void core_monitor_cb(struct core *s, const struct session *from,
+                             unsigned db, const struct command *command,
+                             uint32_t argc, const struct bytes *argv);
+/* Whether CLIENT PAUSE keeps a request from beginning. */
+typedef bool core_holds_cb(const struct request *r);
+
 struct core {
     struct service_options options;
     /* The limits of a read, set from the options. */
@@ -71,6 +78,8 @@ struct core {
     void (*advance)(struct core *s);
     /* Called first by advance_all, to wake blocked clients. */
     void (*serve)(struct core *s);
+    core_monitor_cb *monitor;       /* NULL while no client monitors */
+    core_holds_cb *holds;           /* NULL while there is no pause */
     const struct command *commands; /* all commands, from command_table */
     struct clients *clients;        /* the state of node/client */
     struct admin *admin;            /* the state of node/admin */
@@ -133,6 +142,8 @@ struct core {
     struct histogram read_us, write_us; /* from request to reply */
     struct service_calls *calls;        /* in the order of command_table */
     struct buffer scratch; /* reply that session_submit is writing */
+    /* The accepted command that session_submit is handling; or NULL. */
+    const struct command *submitted;
     struct absent_seen missing;
 };
 
@@ -157,6 +168,9 @@ void core_detach(struct core *s);
 void core_refuse_clients(struct core *s, const char *reason);
 void core_reset_stats(struct core *s);
 void core_set_held(struct core *s, bool held);
+void core_set_monitor(struct core *s, core_monitor_cb *monitor);
+void core_set_holds(struct core *s, core_holds_cb *holds);
+void core_set_submitted(struct core *s, const struct command *command);
 /* The arrival time to record for a new request. Requests that came in the same
  * read from a socket get the same time, which saves calls of the clock. */
 uint64_t core_arrival_us(struct core *s);
@@ -276,22 +290,8 @@ void core_count_eviction(struct core *s);
  * call. */
 void core_log_missing_command(struct core *s, uint32_t argc,
                               const struct bytes *argv);
-/* Count an error reply that a client gets, and call core_count_limit. */
-void core_count_error(struct core *s, struct bytes reply);
-
-static inline void core_count_reply(struct core *s, struct bytes reply)
-{
-    if (reply.size > 0 && reply.data[0] == '-') {
-        core_count_error(s, reply);
-    }
-}
-
-/* Count a command that has arrived. Returns core_now_ms. */
-uint64_t core_count_command(struct core *s);
-/* Take the command that has just arrived out of the statistics. Call
- * core_count_call when it has run. */
-void core_defer_call(struct core *s, const struct command *command);
-void core_count_call(struct core *s, const struct command *command);
+/* Update commands_per_s if it is due. Returns core_now_ms. */
+uint64_t core_measure_rate(struct core *s);
 /* Record the time for which a call has executed. */
 void core_time_call(struct core *s, const struct command *command, uint64_t us);
 

@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "node/command/command.h"
-#include "node/resp/resp.h"
 
 /* Copy the first word of an error reply to `out`, or "ERR" if no space follows
  * within ERROR_PREFIX_MAX bytes. Bytes that would break a line of INFO become
@@ -69,19 +68,6 @@ void errors_count(struct service_stats *stats, struct bytes error)
         stats->n_error_kinds++;
     }
     stats->error_kinds[i].n++;
-}
-
-void errors_count_exec(struct service_stats *stats, struct bytes reply)
-{
-    reply = resp_elements(reply);
-    if (reply.size == 0 || memchr(reply.data, '-', reply.size) == NULL) {
-        return;
-    }
-    for (; reply.size > 0; reply = bytes_after(reply, resp_skip(reply, 1))) {
-        if (reply.data[0] == '-') {
-            errors_count(stats, reply);
-        }
-    }
 }
 
 void errors_count_call(struct service_calls *calls, struct bytes error)

@@ -12,9 +12,6 @@
  * begins with '-' and may be truncated. Once ERROR_KINDS_MAX different words
  * are known, a new word counts only in the total. */
 void errors_count(struct service_stats *stats, struct bytes error);
-/* Count the errors inside the array that EXEC returns. A reply that is not an
- * array is ignored. */
-void errors_count_exec(struct service_stats *stats, struct bytes reply);
 /* Record that a call, already counted in calls->n, ended with this error. It
  * counts in n_refused if the error means that the command was not executed
  * (such as -BUSY or -OOM), else in n_failed. */

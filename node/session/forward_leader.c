@@ -27,6 +27,12 @@ bool forward_is_final(int status)
     }
 }
 
+bool forward_is_declined(int status, struct bytes payload)
+{
+    return (status == ERR_MEMORY || status == ERR_NOSPACE) &&
+           proposal_is_direct_batch(payload.data, payload.size);
+}
+
 static void send_reply(struct core *s, uint64_t index, uint64_t term,
                        const struct proposal *p, struct bytes reply)
 {
@@ -214,10 +220,14 @@ static void send_refusal(struct core *s, const struct wire_message *m,
                        .term = m->as.forward.term,
                        .status = status}};
     struct err_info info;
-    size_t size = status == ERR_VERSION ? strlen(upgrade_explain(s, &info)) : 0;
+    const char *text = status == ERR_VERSION ? upgrade_explain(s, &info)
+                       : forward_is_declined(status, m->as.forward.body)
+                           ? FORWARD_DECLINED
+                           : "";
+    size_t size = strlen(text);
     void *body = size > 0 ? block_new(size) : NULL;
     if (body != NULL) {
-        memcpy(body, info.message, size);
+        memcpy(body, text, size);
     }
     (void)core_send(s, m->from, &refusal, body,
                     body != NULL ? (uint32_t)size : 0);
@@ -230,6 +240,7 @@ void forward_receive(struct core *s, const struct wire_message *m)
     uint64_t term = m->as.forward.term;
     struct origin *o = NULL;
     int rv = ERR_NOTLEADER;
+    bool is_declined;
 
     if (replica_is_leader(s->replica) && term == replica_term(s->replica)) {
         o = origin_of(s, m->from, term, forward_epoch(id));
@@ -249,10 +260,11 @@ void forward_receive(struct core *s, const struct wire_message *m)
         rv = propose_forwarded(s, m);
         /* A permanently refused write is not sent again, so later writes need
          * not wait for it. */
-        o->gated = rv != 0 && !forward_is_final(rv);
+        is_declined = forward_is_declined(rv, m->as.forward.body);
+        o->gated = is_declined || (rv != 0 && !forward_is_final(rv));
         o->gate = id;
-        o->gate_status = rv;
-        if (rv == 0 || (forward_is_final(rv) && rv != ERR_INVALID)) {
+        o->gate_status = is_declined ? ERR_BUSY : rv;
+        if (!o->gated && rv != ERR_INVALID) {
             /* The origin may have answered its client, so a repetition must not
              * be executed, even if it would be accepted now. An invalid write
              * stays invalid, and its id cannot be trusted. */

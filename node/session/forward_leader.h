@@ -11,6 +11,9 @@
 
 struct core;
 
+/* The text of a refusal for which forward_is_declined is true. */
+#define FORWARD_DECLINED "declined"
+
 enum {
     /* Largest reply that the leader sends back to the node that forwarded a
      * write. That node produces a larger reply itself, when it applies the
@@ -62,6 +65,10 @@ static inline uint64_t forward_request_max(uint64_t request_bytes_max)
 /* Whether a refusal is final: the same write would be refused again, but a
  * later one may be accepted. */
 bool forward_is_final(int status);
+/* Whether leader_propose, with this result, has declined a batch that its
+ * origin may split. The later writes of that origin must not overtake its
+ * parts. */
+bool forward_is_declined(int status, struct bytes payload);
 /* As leader, propose a write like leader_propose, after checking that the
  * cluster's feature level (node/command/level.h) allows it. Errors: those of
  * leader_propose and upgrade_admit. */

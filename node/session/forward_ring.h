@@ -16,6 +16,9 @@ static inline struct write *forward_slot(const struct core *s, uint64_t id)
 void forward_mark_unsent(struct core *s, uint64_t id);
 /* Remove a write and return its request. */
 struct request *forward_take(struct core *s, uint64_t id);
+/* Replace the batch at next_id by its writes. None of its sendings may still be
+ * executed. False: out of memory; nothing has changed. */
+bool forward_split(struct core *s);
 /* Send nothing for SERVICE_RETRY_MS. */
 void forward_delay_sending(struct core *s);
 /* Answer a write that was refused permanently and was not executed. text: the

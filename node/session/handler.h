@@ -51,6 +51,9 @@ struct handler {
     /* Called to begin a REQUEST_WRITE. Must call forward_add and return its
      * result. */
     int (*propose)(struct request *r);
+    /* Set for a batch of plain writes that forward.c may replace by single
+     * requests. Called for each of those before it is sent; may answer it. */
+    void (*split)(struct request *part);
     /* Estimate the size of the reply of a read or write, like
      * session_reply_cost. `written` is the size of the largest write that may
      * be applied before r. If NULL, the size is estimated from the

@@ -34,7 +34,8 @@ void holder_grant(struct session *session, uint32_t n_strings);
 /* Whether a gateway sends p to push back elements that its client did not
  * get. */
 bool holder_restores(const struct session *session, const struct proposal *p);
-/* Count a write. Returns whether it is the write of a holder. */
-bool holder_spend(struct session *session);
+/* Count n writes. Returns how many of them, from the first on, are those of a
+ * holder. session may be NULL. */
+uint32_t holder_spend(struct session *session, uint32_t n);
 
 #endif

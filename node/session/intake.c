@@ -2,6 +2,7 @@
 #include "node/session/intake.h"
 
 #include "node/session/core.h"
+#include "util/number.h"
 
 /* Whether the begun writes of a queue leave space within n_windows times the
  * usual limit. */
@@ -23,6 +24,17 @@ static bool is_open(const struct core *s, const struct intake_queue *q)
 bool intake_is_open(const struct core *s)
 {
     return is_open(s, &s->intake.queues[0]) && is_open(s, &s->intake.queues[1]);
+}
+
+uint64_t intake_share(const struct core *s)
+{
+    enum { BATCHES_SHARE = 8 };
+
+    return intake_is_open(s)
+               ? UINT64_MAX
+               : number_max(INTAKE_TURN_WRITES, machine_window(s->machine) /
+                                                    BATCHES_SHARE /
+                                                    (s->intake.n_queued + 1));
 }
 
 /* ---- turns ---- */
@@ -60,7 +72,8 @@ bool intake_delays(struct request *r)
     /* A turn may exceed the window, so that a short pipeline stays together. */
     if (s->intake.turn == session && s->intake.n_turn_writes > 0 &&
         has_space(s, q, 2)) {
-        s->intake.n_turn_writes--;
+        s->intake.n_turn_writes -= (unsigned)number_min(s->intake.n_turn_writes,
+                                                        request_n_commands(r));
         return false;
     }
     request_time_if_first(r);

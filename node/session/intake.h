@@ -4,7 +4,8 @@
  * only the writes that it can apply soon: fewer than machine_window, with less
  * predicted work (scan_work.h) than INTAKE_WORK_MAX. Further writes wait in
  * their sessions, which take turns. Writes with a predicted work have their own
- * queue, so that they do not hold up the others.
+ * queue, so that they do not hold up the others. Each command of a batch counts
+ * as a write.
  *
  * Overload. A node is overloaded once reads or writes have been waiting for it
  * for INTAKE_OVERLOAD_MS without a break, and until none waits. The wait for a
@@ -70,6 +71,10 @@ struct intake_session {
 
 /* Whether any write may begin without intake_delays. */
 bool intake_is_open(const struct core *s);
+/* How many commands a new batch may have. While writes wait, the waiting
+ * sessions share an eighth of the window, so that large batches delay no single
+ * write. */
+uint64_t intake_share(const struct core *s);
 /* Whether the write r, whose `work` is set, must wait. If so, its time limit
  * runs, and its session gets a turn later. */
 bool intake_delays(struct request *r);

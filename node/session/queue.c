@@ -2,7 +2,7 @@
  * of a command that is answered on arrival. */
 #include "node/session/queue.h"
 
-#include "node/session/core.h"
+#include "node/session/calls.h"
 
 bool session_reply_scratch_with(struct session *session,
                                 const struct handler *handler)
@@ -16,7 +16,8 @@ bool session_reply_scratch_with(struct session *session,
     }
     session_check_cluster_error(session, (struct bytes){data, size});
     if (session_first(session) == NULL) {
-        core_count_reply(s, (struct bytes){data, size});
+        calls_count(s,
+                    &(struct call_event){s->submitted, .reply = {data, size}});
         buffer_append(&session->output, data,
                       session_drops_reply(session) ? 0 : size);
         session_reply_added(session);

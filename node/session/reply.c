@@ -8,8 +8,7 @@
 
 #include "node/replica/cluster_time.h"
 #include "node/resp/resp.h"
-#include "node/session/core.h"
-#include "node/session/errors.h"
+#include "node/session/calls.h"
 #include "node/session/holder.h"
 #include "node/session/long_read.h"
 
@@ -249,21 +248,6 @@ static bool may_run_without_store(const struct request *r)
                                        : r->handler->runs_during_long_work;
 }
 
-static void count_errors(const struct session *session,
-                         const struct command *command, struct bytes reply)
-{
-    struct core *s = session->core;
-    if (reply.size > 0 && reply.data[0] == '-') {
-        core_count_error(s, reply);
-        if (command != NULL) {
-            errors_count_call(core_calls(s, command), reply);
-        }
-    } else if (command != NULL && (command->flags & COMMAND_TRANSACTION) != 0 &&
-               !session->output.failed) {
-        errors_count_exec(&s->stats, reply);
-    }
-}
-
 /* ---- reads without a request ---- */
 
 /* What such a read takes from its session, or from the request before it. */
@@ -303,10 +287,11 @@ static bool read_now(struct session *session, struct read_setting with,
                             buffer_size(output) - from);
     session_took(s, session, command, argc, argv,
                  number_excess(to_us, from_us));
-    if (with.started_us != 0) {
-        histogram_record(&s->read_us, number_excess(to_us, with.started_us));
-    }
-    count_errors(session, command, bytes_after(buffer_bytes(output), from));
+    calls_count(s,
+                &(struct call_event){
+                    command, .reply = bytes_after(buffer_bytes(output), from),
+                    .latency = with.started_us != 0 ? &s->read_us : NULL,
+                    .waited_us = number_excess(to_us, with.started_us)});
     if (with.resp3) {
         resp3_convert(output, from);
     }
@@ -346,6 +331,20 @@ static bool may_have_written(const struct request *r)
            (r->kind == REQUEST_LATER && r->session->requests.wrote);
 }
 
+static void count_reply(const struct request *r, struct bytes reply)
+{
+    const struct handler *h = r->handler;
+
+    if (h == NULL || !h->has_parts) {
+        calls_count(r->core,
+                    &(struct call_event){
+                        r->command != NULL ? r->command : r->answered,
+                        h != NULL && h->counts_at_reply ? CALL_ACCEPTED
+                                                        : CALL_UNCOUNTED,
+                        .reply = reply});
+    }
+}
+
 bool session_emit_first(struct session *session)
 {
     struct core *s = session->core;
@@ -359,7 +358,7 @@ bool session_emit_first(struct session *session)
         return false;
     }
     if (r->kind == REQUEST_LATER && r->state == REQUEST_WAITING) {
-        if (s->replica == NULL || s->stopping) {
+        if (s->replica == NULL || s->stopping || request_is_held(r)) {
             return false;
         }
         if (r->arrived_ms != 0 && !r->timed) {
@@ -385,12 +384,7 @@ bool session_emit_first(struct session *session)
         r->handler->delivered(r, from);
     }
     reply = bytes_after(buffer_bytes(&session->output), from);
-    if (r->handler != NULL && r->handler->counts_at_reply) {
-        core_count_call(s, r->command);
-    }
-    if (r->handler == NULL || !r->handler->has_parts) {
-        count_errors(session, r->command, reply);
-    }
+    count_reply(r, reply);
     /* A client that has popped a job may exceed the memory limit (holder.h). */
     holder_delivered(r, reply);
     if (r->drops_reply && (r->handler == NULL || !r->handler->pushes)) {

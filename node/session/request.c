@@ -18,7 +18,7 @@
 
 #include "node/command/user.h"
 #include "node/resp/resp.h"
-#include "node/session/core.h"
+#include "node/session/calls.h"
 #include "util/memory.h"
 #include "util/number.h"
 
@@ -189,9 +189,6 @@ struct request *request_new(struct session *session,
     list_append(&session->requests.list, &r->link);
     session->requests.n++;
     s->requests.n++;
-    if (handler != NULL && handler->counts_at_reply) {
-        core_defer_call(session->core, command);
-    }
     return r;
 }
 
@@ -203,6 +200,7 @@ struct request *request_new_reply(struct session *session,
         request_new(session, NULL, REQUEST_LOCAL, handler, 0, NULL);
     if (r != NULL) {
         r->resp3 = false; /* the reply is in the client's protocol already */
+        r->answered = session->core->submitted;
         buffer_append(&r->reply, reply, size);
         request_count(r, size);
         request_set_state(r, REQUEST_DONE);
@@ -229,6 +227,60 @@ struct request *request_new_own(struct core *s, const struct command *command,
     return r;
 }
 
+struct request *request_new_part(struct request *r,
+                                 const struct command *command, size_t size)
+{
+    struct session *session = r->session;
+    struct request *part =
+        session != NULL
+            ? request_new(session, command, REQUEST_WRITE, NULL, 0, NULL)
+            : request_new_own(r->core, command, NULL, false);
+
+    if (part == NULL) {
+        return NULL;
+    }
+    request_untime(part);
+    request_set_user(part, r->user);
+    request_count(part, size);
+    request_inherit(part, r);
+    if (session != NULL) {
+        list_remove(&session->requests.list, &part->link);
+        list_insert(&session->requests.list, r->link.previous, &part->link);
+        request_begin_write(part, 0);
+    }
+    if (session == NULL || session_first(session) == part) {
+        request_start_limit(part);
+    }
+    return part;
+}
+
+void request_end_split(struct request *r)
+{
+    if (r->session == NULL) {
+        request_free(r);
+        return;
+    }
+    if (r->session->requests.last_costed == r) {
+        r->session->requests.last_costed =
+            LIST_ITEM(r->link.previous, struct request, link);
+    }
+    r->session->requests.first_open = NULL;
+    r->expired = true; /* it gives the later requests no more time */
+    request_cancel(r);
+}
+
+void request_inherit(struct request *r, const struct request *from)
+{
+    r->db = from->db;
+    r->resp3 = from->resp3;
+    r->readonly = from->readonly;
+    r->drops_reply = false;
+    r->stamp = from->stamp;
+    r->arrived_ms = from->arrived_ms;
+    r->started_us = from->started_us;
+    r->clock_ms = from->clock_ms;
+}
+
 void request_set_ctx(struct request *r, void *ctx, bool holds_later)
 {
     r->ctx = ctx;
@@ -251,6 +303,9 @@ void request_user_init(struct request_user *user, struct bytes name)
 
 void request_set_user(struct request *r, struct request_user *user)
 {
+    if (r->user != NULL) {
+        r->user->n_requests--;
+    }
     r->user = user;
     if (user != NULL) {
         user->n_requests++;
@@ -331,9 +386,7 @@ void request_free(struct request *r)
     if (r->ctx != NULL) {
         r->handler->release(r);
     }
-    if (r->user != NULL) {
-        r->user->n_requests--;
-    }
+    request_set_user(r, NULL);
     free(r->trial);
     buffer_close(&r->reply);
     request_recycle(r);
@@ -454,10 +507,14 @@ void request_took(const struct request *r, uint64_t us)
 static void count_time(const struct request *r)
 {
     struct core *s = r->core;
-    if (r->started_us != 0 && r->kind != REQUEST_LATER &&
+    if (r->started_us != 0 &&
+        (r->kind != REQUEST_LATER || r->command->code == COMMAND_CODE_EXEC) &&
         (r->handler == NULL || !r->handler->has_parts)) {
-        histogram_record(r->kind == REQUEST_WRITE ? &s->write_us : &s->read_us,
-                         number_excess(core_fine_us(s), r->started_us));
+        calls_count(
+            s,
+            &(struct call_event){
+                .latency = r->kind == REQUEST_READ ? &s->read_us : &s->write_us,
+                .waited_us = number_excess(core_fine_us(s), r->started_us)});
     }
     if (r->has_run && !r->is_recorded) {
         request_took(r, r->run_us);

@@ -96,6 +96,9 @@ struct request {
     bool has_popped;  /* its script or EXEC has popped (holder.h) */
     bool has_run;     /* as a read on this node */
     bool is_recorded; /* its commands are timed already (timing.h) */
+    bool must_split;  /* a batch: it is sent only as single writes */
+    /* A blocking pop that may share the attempt of the request before it. */
+    bool repeats_previous;
     enum request_kind kind;
     enum request_state state;
     struct core *core;
@@ -103,6 +106,9 @@ struct request {
     struct request_user
         *user; /* whose rights it needs; NULL: the default user */
     const struct command *command;
+    /* Of a request that only carries a reply: the command that it answers, for
+     * the statistics; or NULL. */
+    const struct command *answered;
     /* The callbacks of a command with special handling, such as WAIT or BLPOP.
      * NULL for an ordinary read or write, and for a request that only carries a
      * finished reply. */
@@ -243,6 +249,24 @@ struct request *request_new_reply(struct session *session,
  * if out of memory. */
 struct request *request_new_own(struct core *s, const struct command *command,
                                 const struct handler *handler, bool resp3);
+/* Create a begun write for a command of the begun batch r, and insert it before
+ * r. NULL: out of memory; the session, if any, has then failed. */
+struct request *request_new_part(struct request *r,
+                                 const struct command *command, size_t size);
+/* Free such a batch, which has left the ring, after its last part was made. */
+void request_end_split(struct request *r);
+static inline bool request_can_split(const struct request *r)
+{
+    return r->handler != NULL && r->handler->split != NULL;
+}
+static inline void request_set_split(struct request *r)
+{
+    r->must_split = true;
+}
+static inline void request_set_repeats(struct request *r)
+{
+    r->repeats_previous = true;
+}
 static inline bool request_is_own(const struct request *r)
 {
     return r->handler != NULL && r->handler->answered != NULL;
@@ -254,7 +278,7 @@ void request_set_ctx(struct request *r, void *ctx, bool holds_later);
 void request_set_trial(struct request *r, struct proposal_trial *trial);
 /* Initialize the user with this name, which is borrowed. */
 void request_user_init(struct request_user *user, struct bytes name);
-/* Set the user of a request that has none; it may be NULL. */
+/* user may be NULL. */
 void request_set_user(struct request *r, struct request_user *user);
 void request_set_popped(struct request *r);
 /* Accept no requests in the session until the reply of r is delivered. */
@@ -295,6 +319,8 @@ bool request_can_expire(const struct request *r);
 /* Compute the deadline of a request that is first in its session or has no
  * session. */
 uint64_t request_deadline_ms(const struct request *r);
+/* Whether CLIENT PAUSE keeps r from beginning. It then has no time limit. */
+bool request_is_held(struct request *r);
 /* Mark r as timed out, so that its error reply does not extend the deadlines of
  * the session's later requests. */
 void request_set_expired(struct request *r);
@@ -318,9 +344,9 @@ void request_await_newer_clock(struct request *r);
 /* Mark a read as confirmed without the read barrier, because a later write of
  * its session is about to be applied. The caller must run the read at once. */
 void request_confirm(struct request *r, uint64_t clock_ms);
-/* Attach a plain, untracked read to the session's last request, if that is a
- * like read whose round of the barrier has not started. argv is borrowed. */
-bool request_attach(struct session *session, const struct command *command,
+/* Attach a plain read to r, the last request of its session, which must admit
+ * it (node/link/group.h). argv is borrowed. False: r is full. */
+bool request_attach(struct request *r, const struct command *command,
                     uint32_t argc, const struct bytes *argv);
 static inline bool request_has_attached(const struct request *r)
 {
@@ -447,6 +473,8 @@ void request_close(struct core *s);
 void request_set_state(struct request *r, enum request_state to);
 /* Add r to request_list.timed, with the deadline of request_deadline_ms. */
 void request_start_limit(struct request *r);
+/* Give a request that leaves the group `from` the settings of that group. */
+void request_inherit(struct request *r, const struct request *from);
 bool request_is_login(const struct request *r);
 
 #endif

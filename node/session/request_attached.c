@@ -11,24 +11,12 @@
 /* Of all reads that are attached to one request. */
 enum { ATTACHED_BYTES_MAX = 16 * 1024 };
 
-bool request_attach(struct session *session, const struct command *command,
+bool request_attach(struct request *r, const struct command *command,
                     uint32_t argc, const struct bytes *argv)
 {
-    struct request *r =
-        LIST_ITEM(session->requests.list.last, struct request, link);
     struct attached_read *read;
-    size_t size;
+    size_t size = (sizeof *read + request_args_size(argc, argv) + 7) / 8 * 8;
 
-    if (r == NULL || r->state != REQUEST_ASKED || r->handler != NULL ||
-        r->asked_round != replica_read_round(r->core->replica) ||
-        r->arrived_ms != session->used_ms ||
-        r == session->requests.last_costed || r->db != session->db ||
-        r->resp3 != session->resp3 || r->user != session->user ||
-        r->drops_reply || session_drops_reply(session) ||
-        session->requests.unstarted != NULL) {
-        return false;
-    }
-    size = (sizeof *read + request_args_size(argc, argv) + 7) / 8 * 8;
     read = buffer_size(&r->attached) + size <= ATTACHED_BYTES_MAX
                ? (void *)buffer_reserve(&r->attached, size)
                : NULL;
@@ -39,7 +27,7 @@ bool request_attach(struct session *session, const struct command *command,
     request_copy_args(read->argv, argc, argv);
     buffer_commit(&r->attached, size);
     request_count_more(r, 1, size);
-    session->requests.n_reads++;
+    r->session->requests.n_reads++;
     return true;
 }
 
@@ -107,14 +95,7 @@ void request_detach(struct request *r, bool is_confirmed)
         list_remove(&q->list, &next->link);
         list_insert(&q->list, &previous->link, &next->link);
         previous = next;
-        next->db = r->db;
-        next->resp3 = r->resp3;
-        next->readonly = r->readonly;
-        next->drops_reply = false;
-        next->stamp = r->stamp;
-        next->arrived_ms = r->arrived_ms;
-        next->started_us = r->started_us;
-        next->clock_ms = r->clock_ms;
+        request_inherit(next, r);
         q->n_reads++;
         if (is_confirmed) {
             request_skip_barrier(next);

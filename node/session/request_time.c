@@ -84,6 +84,15 @@ bool request_can_expire(const struct request *r)
            r->state != REQUEST_DONE;
 }
 
+bool request_is_held(struct request *r)
+{
+    if (r->core->holds == NULL || !r->core->holds(r)) {
+        return false;
+    }
+    request_untime(r);
+    return true;
+}
+
 void request_untime(struct request *r)
 {
     if (r->timed) {

@@ -126,6 +126,12 @@ static inline struct request *session_first(const struct session *session)
     return LIST_ITEM(session->requests.list.first, struct request, link);
 }
 
+/* The newest request; or NULL. */
+static inline struct request *session_last(const struct session *session)
+{
+    return LIST_ITEM(session->requests.list.last, struct request, link);
+}
+
 /* ---- lists ---- */
 
 /* Iterate over all sessions, from newest to oldest. Both return NULL at the

@@ -104,6 +104,9 @@ const struct rights *access_rights(const struct session *session);
 bool access_allows(struct session *session, const struct command *command,
                    uint32_t argc, const struct bytes *argv,
                    struct buffer *reply);
+/* The same for a client that has logged in, without an error or a record. */
+bool access_would_allow(struct session *session, const struct command *command,
+                        uint32_t argc, const struct bytes *argv);
 /* Count a refusal of rights_check, and write its error. session may be NULL. */
 void access_refuse(struct core *s, const struct session *session,
                    enum rights_result result, const struct command *command,

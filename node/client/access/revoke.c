@@ -52,7 +52,15 @@ static bool may_continue(const struct request *r, const struct write *w,
     } else if (w == NULL) {
         allowed = request_is_login(r) || is_allowed(r, r->argc, r->argv, error);
     } else if (proposal_decode(w->payload, w->size, &p) == 0) {
-        allowed = is_allowed(r, p.argc, p.argv, error);
+        /* The commands of a shared attempt are equal. */
+        struct byte_reader commands = byte_reader(p.transaction.commands.data,
+                                                  p.transaction.commands.size);
+
+        allowed = is_allowed(r,
+                             p.kind == PROPOSAL_COMMAND
+                                 ? p.argc
+                                 : transaction_next(&commands, p.argv),
+                             p.argv, error);
         proposal_clear(&p);
     } else {
         resp_error(error, "ERR out of memory");
@@ -77,15 +85,14 @@ static bool can_take_error(const struct request *r, const struct write *w)
            !(r->kind == REQUEST_LATER && r->state == REQUEST_READY);
 }
 
-/* r may be freed. */
-static void check(struct request *r)
+void revoke_check(struct request *r)
 {
     struct core *s = r->core;
     const struct write *w =
         r->state == REQUEST_WRITING ? forward_find(s, r->write_id) : NULL;
     struct buffer error = {0};
 
-    if (!has_lost_rights(r) || may_continue(r, w, &error)) {
+    if (r->user == NULL || may_continue(r, w, &error)) {
         return;
     }
     if (r->session != NULL && !can_take_error(r, w)) {
@@ -99,6 +106,29 @@ static void check(struct request *r)
         request_done(r);
     }
     buffer_close(&error);
+}
+
+/* Whether r may be a part of the attempt of an equal pop that has passed. */
+static bool shares_attempt(const struct request *r)
+{
+    const struct request *previous =
+        LIST_ITEM(r->link.previous, struct request, link);
+
+    return r->repeats_previous && previous != NULL &&
+           previous->state != REQUEST_DONE;
+}
+
+/* r may be freed. */
+static void check(struct request *r)
+{
+    if (!has_lost_rights(r) || shares_attempt(r)) {
+        return;
+    }
+    if (request_can_split(r) && user_of(r)->change != ACCESS_DELETED) {
+        request_set_split(r);
+    } else {
+        revoke_check(r);
+    }
 }
 
 void revoke_requests(struct core *s)

@@ -78,43 +78,26 @@ static bool has_rivals(const struct blocked *b)
     return false;
 }
 
-static bool repeats(const struct request *next, const struct request *r)
-{
-    bool is_equal = next != NULL && next->command == r->command &&
-                    next->argc == r->argc && next->trial == NULL &&
-                    next->user == NULL && !next->drops_reply &&
-                    next->state == REQUEST_WAITING;
-
-    for (uint32_t i = 1; is_equal && i < r->argc; i++) {
-        is_equal = bytes_compare(next->argv[i], r->argv[i]) == 0;
-    }
-    return is_equal;
-}
-
 /* How many equal pops of a pipeline share the attempt of b, at most n_max. Once
  * one of them finds nothing, so do the others, which then begin in their turn.
- * A change of rights or the memory limit would judge each alone. */
+ */
 static uint32_t count_pops(const struct blocked *b, uint64_t n_max,
                            uint64_t element_bytes)
 {
     enum { BYTES_MAX = 64 * 1024 }; /* of the commands, and of the elements */
-    const struct request *r = b->request, *last = r;
-    struct oom_memory memory;
+    const struct request *r = b->request, *next = request_after(r);
     uint32_t n = 1;
 
-    if (request_after(r) == NULL || b->call.undo_code == 0 ||
-        b->call.count != 1 || r->user != NULL || r->drops_reply ||
-        r->session->tracking != NULL) {
+    if (next == NULL || b->call.undo_code == 0 || b->call.count != 1) {
         return 1;
     }
-    memory = leader_memory(r->core->leader);
     n_max = number_min(
         n_max, BYTES_MAX / number_max(element_bytes,
                                       request_args_size(r->argc, r->argv)));
-    for (;
-         n < n_max && !oom_is_near(&memory) && repeats(request_after(last), r);
+    for (; n < n_max && next != NULL && next->repeats_previous &&
+           next->state == REQUEST_WAITING;
          n++) {
-        last = request_after(last);
+        next = request_after(next);
     }
     return n;
 }

@@ -4,6 +4,44 @@
 #include "node/client/client.h"
 #include "node/resp/number.h"
 
+/* q: the transaction that would queue the command, or NULL. */
+static bool must_wait(const struct core *s, const struct command_queue *q,
+                      const struct command *c, uint32_t argc,
+                      const struct bytes *argv)
+{
+    bool is_script = c->code == COMMAND_CODE_SCRIPT && argc > 1;
+
+    if ((c->flags & COMMAND_NO_AUTH) != 0 || c->code == COMMAND_CODE_CLIENT ||
+        (is_script && command_is(argv[1], "KILL"))) {
+        return false;
+    }
+    if (s->clients->pause.holds_reads) {
+        return true;
+    }
+    if (q != NULL) {
+        return c->code == COMMAND_CODE_EXEC && (q->flags & COMMAND_WRITE) != 0;
+    }
+    if (is_script && command_is(argv[1], "EXISTS")) {
+        return false;
+    }
+    return c->code == COMMAND_CODE_ONCE ||
+           (command_writes(c, argc) && c->code != COMMAND_CODE_EVAL_RO &&
+            c->code != COMMAND_CODE_EVALSHA_RO);
+}
+
+/* core_holds_cb. The request was accepted before the pause. */
+static bool holds_request(const struct request *r)
+{
+    bool waits =
+        r->command->code == COMMAND_CODE_EXEC
+            ? r->kind != REQUEST_READ || r->core->clients->pause.holds_reads
+            : must_wait(r->core, NULL, r->command, r->argc, r->argv);
+
+    waits = waits && (r->handler == NULL || !r->handler->is_silent);
+    client_of(r->session)->hold.is_held |= waits;
+    return waits;
+}
+
 static void release_all(struct core *s)
 {
     s->clients->pause.retry_ms = 0;
@@ -19,6 +57,15 @@ static void release_all(struct core *s)
 static void end_pause(struct core *s)
 {
     s->clients->pause = (struct pause){0};
+    core_set_holds(s, NULL);
+    LIST_FOR_EACH (struct session, at, &s->sessions.all, link) {
+        struct request *r = at->requests.unstarted;
+
+        if (r != NULL && request_can_expire(r)) {
+            request_time_if_first(r);
+        }
+        session_activate(at);
+    }
     release_all(s);
 }
 
@@ -38,30 +85,7 @@ void pause_command(struct core *s, uint32_t argc, const struct bytes *argv)
         p->until_ms = core_real_ms(s) + (uint64_t)ms + 1;
     }
     p->holds_reads |= argc == 3 || command_is(argv[3], "ALL");
-}
-
-static bool must_wait(const struct session *session, const struct command *c,
-                      uint32_t argc, const struct bytes *argv)
-{
-    const struct command_queue *q = client_of(session)->transaction.queue;
-    bool is_script = c->code == COMMAND_CODE_SCRIPT && argc > 1;
-
-    if ((c->flags & COMMAND_NO_AUTH) != 0 || c->code == COMMAND_CODE_CLIENT ||
-        (is_script && command_is(argv[1], "KILL"))) {
-        return false;
-    }
-    if (session->core->clients->pause.holds_reads) {
-        return true;
-    }
-    if (q != NULL) {
-        return c->code == COMMAND_CODE_EXEC && (q->flags & COMMAND_WRITE) != 0;
-    }
-    if (is_script && command_is(argv[1], "EXISTS")) {
-        return false;
-    }
-    return c->code == COMMAND_CODE_ONCE ||
-           (command_writes(c, argc) && c->code != COMMAND_CODE_EVAL_RO &&
-            c->code != COMMAND_CODE_EVALSHA_RO);
+    core_set_holds(s, holds_request);
 }
 
 void pause_check(struct session *session, uint32_t argc,
@@ -79,7 +103,8 @@ void pause_check(struct session *session, uint32_t argc,
     }
     c = command_find(argv[0]);
     hold->is_held =
-        c != NULL && p->until_ms != 0 && must_wait(session, c, argc, argv);
+        c != NULL && p->until_ms != 0 &&
+        must_wait(s, client_of(session)->transaction.queue, c, argc, argv);
     if (!hold->is_held && is_disputed &&
         dispute_holds(&hold->dispute, s, argc, argv)) {
         hold->is_held = true;

@@ -4,8 +4,8 @@
  *
  * A held command stays in the input buffer of its connection, so it has no time
  * limit, and is dropped if the client disconnects. Logins, CLIENT and SCRIPT
- * KILL are never held. Commands that were accepted before the pause are
- * completed.
+ * KILL are never held. A request that was accepted before the pause is held too
+ * if it has not begun, as behind BLPOP. One that has begun is completed.
  *
  * Commands that wait for the end of a disputed time (dispute.h) are held in the
  * same way.

@@ -117,9 +117,10 @@ void monitor_send(struct core *s, struct bytes lines)
     }
 }
 
+/* core_monitor_cb */
 static void show(struct core *s, const struct session *from, unsigned db,
-                 const char *source, const struct command *command,
-                 uint32_t argc, const struct bytes *argv)
+                 const struct command *command, uint32_t argc,
+                 const struct bytes *argv)
 {
     uint64_t flags = command_called_flags(command, argc, argv);
     const struct command_queue *q =
@@ -130,7 +131,7 @@ static void show(struct core *s, const struct session *from, unsigned db,
         return;
     }
     buffer_init(&line);
-    buffer_printf(&line, "[%u %s]", db, source);
+    buffer_printf(&line, "[%u %s]", db, from != NULL ? from->address : "lua");
     if ((flags & COMMAND_SECRET) != 0 && argc > 1) {
         put_quoted(&line, argv[0]);
         put_quoted(&line, bytes_of("(redacted)"));
@@ -146,17 +147,6 @@ static void show(struct core *s, const struct session *from, unsigned db,
     buffer_close(&line);
 }
 
-void monitor_show(const struct session *from, const struct command *command,
-                  uint32_t argc, const struct bytes *argv)
-{
-    show(from->core, from, from->db, from->address, command, argc, argv);
-}
-
-void monitor_show_call(struct core *s, const struct eval_call *call)
-{
-    show(s, NULL, call->db, "lua", call->command, call->argc, call->argv);
-}
-
 void monitor_end(struct session *session)
 {
     struct monitor *m = &client_of(session)->monitor;
@@ -164,6 +154,9 @@ void monitor_end(struct session *session)
     if (m->command != NULL) {
         list_remove(&session->core->clients->monitors.all, &m->link);
         m->command = NULL;
+    }
+    if (list_is_empty(&session->core->clients->monitors.all)) {
+        core_set_monitor(session->core, NULL);
     }
 }
 
@@ -174,6 +167,7 @@ static void run(const struct request *r)
     if (m->command == NULL) {
         m->command = r->command;
         list_append(&r->core->clients->monitors.all, &m->link);
+        core_set_monitor(r->core, show);
         access_audit(r->session, r->argc, r->argv);
     }
     resp_simple(&r->session->output, "OK");

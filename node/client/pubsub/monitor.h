@@ -11,7 +11,6 @@
 #ifndef NODE_CLIENT_PUBSUB_MONITOR_H
 #define NODE_CLIENT_PUBSUB_MONITOR_H
 
-#include "node/eval/eval.h"
 #include "node/session/request.h"
 
 /* The arguments in one line of output are truncated after this many bytes. */
@@ -32,11 +31,6 @@ struct monitor_list {
 
 extern const struct handler monitor_handler;
 
-/* Send a command that its user may call to the monitoring clients. Call it
- * only if there are any. */
-void monitor_show(const struct session *from, const struct command *command,
-                  uint32_t argc, const struct bytes *argv);
-void monitor_show_call(struct core *s, const struct eval_call *call);
 /* Send the lines of the commands that MULTI has queued. */
 void monitor_send(struct core *s, struct bytes lines);
 /* Stop monitoring, after RESET or when the session is closed. */

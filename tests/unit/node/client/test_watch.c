@@ -48,7 +48,8 @@ static void watch_on_follower(struct node *leader, struct node *follower)
 static void use_up_ids(struct node *n)
 {
     struct core *s = service_core(n->service);
-    s->forward.end_id = (s->forward.end_id | UINT32_MAX) - 1;
+    s->forward.end_id =
+        (s->forward.end_id | UINT32_MAX) - FORWARD_PARTS_MAX - 1;
     s->forward.first_id = s->forward.next_id = s->forward.end_id;
 }
 

@@ -120,6 +120,10 @@ int leader_propose(struct leader *l, uint64_t term, void *payload,
         return ERR_INVALID;
     }
     proposal_clear(&p);
+    if (r->declines_batches && p.transaction.is_batch) {
+        r->n_declined++;
+        return ERR_MEMORY;
+    }
     if (r->n_entries >= r->n_accepted_max) {
         return r->propose_rv;
     }
@@ -396,6 +400,12 @@ struct oom_memory leader_memory(const struct leader *l)
     const struct replica *r = l->replica;
     return (struct oom_memory){.max = r->memory_max,
                                .used = r->over_memory ? r->memory_max + 1 : 0};
+}
+
+bool leader_has_ample_memory(const struct leader *l, uint64_t more_bytes)
+{
+    (void)more_bytes;
+    return l->replica->memory_max == 0;
 }
 
 uint64_t leader_own_memory_max(const struct leader *l)

@@ -47,6 +47,8 @@ struct replica {
     uint64_t latest_ms;       /* of a disputed time */
     uint64_t grace_ms, memory_max;
     bool leading, over_memory, behind, listening;
+    bool declines_batches; /* as near a limit */
+    unsigned n_declined;
     unsigned n_stalls; /* calls of replica_expect_stall */
     int propose_rv, read_rv;
     unsigned n_accepted_max; /* proposals taken before propose_rv is given */

@@ -106,9 +106,10 @@ static uint64_t io_random(void *ctx)
 {
     (void)ctx;
     /* Often near the end of an epoch. */
-    return draw_random(2) == 0 ? (draw_random(UINT32_MAX) << 32) |
-                                     (UINT32_MAX - draw_random(40))
-                               : draw_random(UINT64_MAX);
+    return draw_random(2) == 0
+               ? (draw_random(UINT32_MAX) << 32) |
+                     (UINT32_MAX - FORWARD_PARTS_MAX - draw_random(40))
+               : draw_random(UINT64_MAX);
 }
 
 static void local(void *ctx, const struct command *command, struct audience to,
@@ -534,6 +535,8 @@ static void step(void)
         world->now_ms += draw_random(40);
     } else if (dice < 950) {
         set_connected(i, j, false);
+    } else if (dice < 955) {
+        n->replica.declines_batches = draw_random(3) == 0;
     } else if (dice < 980) {
         set_connected(i, j, true);
     } else if (dice < 988) {
@@ -742,7 +745,7 @@ static void test_service_random_faults_execute_once(void **state)
 {
     unsigned n_elections = 0, n_breaks = 0, n_snapshots_installed = 0,
              n_unknown = 0, n_acknowledged = 0, n_transactions = 0,
-             n_broken = 0, n_batched = 0;
+             n_broken = 0, n_batched = 0, n_declined = 0;
     (void)state;
     world = calloc(1, sizeof *world);
     assert_non_null(world);
@@ -761,6 +764,9 @@ static void test_service_random_faults_execute_once(void **state)
         n_transactions += world->n_transactions;
         n_broken += world->n_broken;
         n_batched += world->n_batched;
+        for (unsigned i = 0; i < N_NODES; i++) {
+            n_declined += world->nodes[i].replica.n_declined;
+        }
         world_close();
     }
     free(world);
@@ -775,6 +781,7 @@ static void test_service_random_faults_execute_once(void **state)
     assert_true(n_acknowledged > 200 * N_SEEDS);
     assert_true(n_transactions > 50 * N_SEEDS && n_broken > 0);
     assert_true(n_batched > 50 * N_SEEDS);
+    assert_true(n_declined > N_SEEDS);
 }
 
 int main(void)

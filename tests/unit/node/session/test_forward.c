@@ -260,7 +260,8 @@ static void test_forward_keeps_to_its_window(void **state)
 static void test_forward_used_up_ids_start_an_epoch(void **state)
 {
     struct node *n = open_detached(
-        state, 2, ((uint64_t)7 << 32) | (UINT32_MAX - 2), defaults_service());
+        state, 2, ((uint64_t)7 << 32) | (UINT32_MAX - FORWARD_PARTS_MAX - 2),
+        defaults_service());
     uint64_t last;
     attach(n);
     changed(n, 5, 1);
