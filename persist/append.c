@@ -160,15 +160,16 @@ static int allow(struct wal_private *w, const struct entry *e,
     return rv;
 }
 
-static int refuse(struct wal_private *w, struct err_info *info)
+static int refuse(struct wal_private *w, uint64_t lacking,
+                  struct err_info *info)
 {
     return commit_failure(w, NULL) != 0
                ? commit_failure(w, info)
                : err_set(info, ERR_NOSPACE,
                          "cannot append to the log in %s: no space left on the "
-                         "device, except for a compaction; free some, or "
-                         "delete keys and compact",
-                         w->dir);
+                         "device, except for a compaction; %llu bytes are "
+                         "lacking: free them, or delete keys and compact",
+                         w->dir, (unsigned long long)lacking);
 }
 
 static int append(struct wal_private *w, const struct entry *e,
@@ -178,8 +179,10 @@ static int append(struct wal_private *w, const struct entry *e,
     int rv;
 
     do {
-        wait.is_refused = !compact_space_admits(w, e);
-        rv = wait.is_refused ? refuse(w, info) : 0;
+        uint64_t lacking = compact_space_admit(w, e);
+
+        wait.is_refused = lacking > 0;
+        rv = wait.is_refused ? refuse(w, lacking, info) : 0;
         rv = rv == 0 ? allow(w, e, info) : rv;
         rv = rv == 0 ? commit_append(w, e, info) : rv;
     } while (rv == ERR_NOSPACE && compact_await_space(w, e, &wait));

@@ -28,7 +28,7 @@ enum {
      * process releases a part of a long log. */
     RUN_READ_FACTOR = 3,
     UNMERGED_FILES_MAX = 32, /* a merge needs buffers for each */
-    CROWDED_PART = 64,       /* of the base; smaller deltas can wait */
+    GAIN_PART = 32,   /* of the base; a smaller gain is not worth a new one */
     RETRY_FACTOR = 8, /* the pause after a base did not fit, by its duration */
     /* At rest, this part of the base or the log is worth a compaction. */
     REST_PART = 8,
@@ -70,6 +70,33 @@ uint64_t compact_delta_records(const struct snapshot_manifest *chain)
     return n;
 }
 
+/* A damaged file is reported when its records are needed. */
+void compact_measure_file(struct wal_private *w, unsigned i)
+{
+    struct compaction *c = &w->compaction;
+    struct snapshot_reader *reader = NULL;
+    struct err_info ignored;
+    char path[FILE_PATH_MAX];
+
+    c->plain_bytes[i] = c->chain.files[i].size;
+    if (file_path(path, w->snapshot_dir, c->chain.files[i].name) == 0 &&
+        snapshot_reader_open(path, &reader, &ignored) == 0) {
+        c->plain_bytes[i] =
+            number_max(c->plain_bytes[i], snapshot_reader_raw_bytes(reader));
+    }
+    snapshot_reader_close(reader);
+}
+
+uint64_t compact_plain_bytes(const struct compaction *c, unsigned first)
+{
+    uint64_t bytes = 0;
+
+    for (unsigned i = first; i < c->chain.n_files; i++) {
+        bytes += c->plain_bytes[i];
+    }
+    return bytes;
+}
+
 void compact_end(struct wal_private *w, int rv, uint64_t started_ns)
 {
     pthread_mutex_lock(&w->lock);
@@ -97,6 +124,7 @@ struct target {
     struct snapshot_writer *writer;
     struct throttle *throttle;
     unsigned n_passes; /* 2 if each record is read too */
+    bool is_sampled;   /* false: the sample already has the records */
 };
 
 static void set_written(struct wal_private *w, uint64_t bytes)
@@ -112,9 +140,11 @@ static int on_record(void *ctx, const struct snapshot_record *record)
     int rv = snapshot_writer_add(t->writer, record);
 
     set_written(t->throttle->w, snapshot_writer_file_bytes(t->writer));
-    live_update(&t->throttle->w->compaction.next_live,
-                checksum(record->key.data, record->key.size, 0),
-                record->kind == SNAPSHOT_KEY, bytes);
+    if (t->is_sampled) {
+        live_update(&t->throttle->w->compaction.next_live,
+                    checksum(record->key.data, record->key.size, 0),
+                    record->kind == SNAPSHOT_KEY, bytes);
+    }
     return rv == 0 ? throttle_spend(t->throttle, t->n_passes * bytes) : rv;
 }
 
@@ -154,10 +184,13 @@ static int adopt(struct wal_private *w, const struct snapshot_file *file,
     rv =
         snapshot_chain_adopt(w->snapshot_dir, &w->compaction.chain, next, info);
     if (rv == 0) {
+        file_settle_space(w->dir);
         snapshot_manifest_clear(&w->compaction.chain);
         w->compaction.chain = *next;
         w->compaction.live = w->compaction.next_live;
+        compact_measure_file(w, next->n_files - 1);
         pthread_mutex_lock(&w->lock);
+        set_written(w, 0);
         estimate_follow_chain(w);
         compact_space_plan(w);
         pthread_mutex_unlock(&w->lock);
@@ -188,9 +221,9 @@ int compact_finish(struct wal_private *w, struct snapshot_writer *writer,
     int rv = snapshot_writer_finish(writer, &file, info);
 
     rv = rv == 0 ? verify(w, "incoming/", &file, info) : rv;
-    set_written(w, 0);
     rv = rv == 0 ? adopt(w, &file, info) : rv;
     if (rv != 0) {
+        set_written(w, 0);
         return rv;
     }
     pthread_mutex_lock(&w->lock);
@@ -275,7 +308,7 @@ static int write_run(struct wal_private *w, struct run *run, uint64_t to,
         return rv;
     }
     rv = run_write(run, from == 0, on_record,
-                   &(struct target){writer, throttle, 1});
+                   &(struct target){writer, throttle, 1, true});
     if (rv != 0) {
         snapshot_writer_abort(writer);
         set_written(w, 0);
@@ -313,36 +346,50 @@ static int step(struct wal_private *w, uint64_t to, struct throttle *throttle,
 
 /* ---- merging --------------------------------------------------------------*/
 
-/* Return the size of a merge of the files from index `first` on, by one of the
- * two estimates. */
-static uint64_t merge_bytes(const struct compaction *c, unsigned first,
-                            uint64_t (*estimate)(uint64_t, const struct live *))
+/* Return the most that a merge of the files from index `first` on can take. */
+static uint64_t merge_bytes_max(const struct compaction *c, unsigned first)
 {
-    return estimate(snapshot_chain_bytes(&c->chain, first),
-                    first == 0 ? &c->live : NULL);
+    return compact_space_most(compact_plain_bytes(c, first),
+                              first == 0 ? &c->live : NULL);
 }
 
-/* Only a merge shows how much it drops, so it may still fail. */
+/* Return the space with which that merge is tried. Other programs can have
+ * taken the space for it. Then a base, or the last two files of a full chain,
+ * are the only way out, and only an attempt shows how well they compress. */
+static uint64_t merge_bytes_min(const struct compaction *c, unsigned first)
+{
+    uint64_t bytes = snapshot_chain_bytes(&c->chain, first);
+
+    if (first == 0 && c->live.unit > 0) {
+        return number_min(bytes, live_bytes(&c->live) -
+                                     LIVE_SPARE_UNITS * c->live.unit);
+    }
+    return first == 0 || first + 2 == c->chain.n_files
+               ? bytes
+               : merge_bytes_max(c, first);
+}
+
 static bool may_fit(struct wal_private *w, unsigned first)
 {
     const struct compaction *c = &w->compaction;
 
     return (first > 0 || wal_now_ns(w) >= c->retry_ns) &&
-           merge_bytes(c, first, compact_space_likely) <=
-               find_space(w, merge_bytes(c, first, compact_space_most));
+           merge_bytes_min(c, first) <=
+               find_space(w, merge_bytes_max(c, first));
 }
 
-/* Whether the deltas are as large as the space that is left for more, or an
- * append waits for their space. */
-static bool is_crowded(struct wal_private *w, uint64_t deltas)
+/* Whether a base would free much, and the space that is left after the last
+ * refused append is less than that. */
+static bool is_crowded(struct wal_private *w)
 {
     const struct compaction *c = &w->compaction;
+    uint64_t gain =
+        number_max(compact_plain_bytes(c, 1), c->live.dropped_bytes);
 
     pthread_mutex_lock(&w->lock);
-    bool is =
-        (c->n_refused > 0 && c->plan.spare_bytes < c->plan.wanted_bytes) ||
-        (deltas >= c->chain.files[0].size / CROWDED_PART &&
-         (int64_t)deltas >= c->plan.spare_bytes);
+    int64_t wanted = c->plan.wanted_bytes > 0 ? c->plan.wanted_bytes : 0;
+    bool is = gain >= c->plain_bytes[0] / GAIN_PART &&
+              (int64_t)gain >= c->plan.spare_bytes - wanted;
     pthread_mutex_unlock(&w->lock);
     return is;
 }
@@ -368,7 +415,7 @@ static unsigned merge_first(struct wal_private *w, bool has_more_steps)
         (first < n && snapshot_chain_bytes(&c->chain, first) >= base / 2) ||
         (c->is_resting && deltas >= REST_BYTES_MIN &&
          deltas >= base / REST_PART) ||
-        (!has_more_steps && is_crowded(w, deltas));
+        (!has_more_steps && is_crowded(w));
 
     if (pays && may_fit(w, 0)) {
         return 0;
@@ -415,16 +462,15 @@ int compact_merge(struct wal_private *w, unsigned first,
                   struct throttle *throttle, struct err_info *info)
 {
     struct compaction *c = &w->compaction;
-    struct target m = {NULL, throttle, 2};
-    uint64_t most = merge_bytes(c, first, compact_space_most);
+    struct target m = {NULL, throttle, 2, first == 0};
+    uint64_t most = merge_bytes_max(c, first);
     uint64_t from = c->chain.files[first].from;
     uint64_t started = wal_now_ns(w);
     int rv;
 
     (void)find_space(w, most);
     (void)compact_space_take(w, most, NULL);
-    rv = compact_space_take(w, merge_bytes(c, first, compact_space_likely),
-                            info);
+    rv = compact_space_take(w, merge_bytes_min(c, first), info);
     rv = rv == 0 ? compact_begin(w, from, compact_chain_to(w), &m.writer, info)
                  : rv;
     if (rv != 0) {
@@ -555,6 +601,7 @@ void compact_shrink(struct wal_private *w, uint64_t written_bytes)
         commit_wait(w, STEP_MS);
     }
     pthread_mutex_unlock(&w->lock);
+    compact_space_settle(w);
 }
 
 void compact_release(struct wal_private *w)

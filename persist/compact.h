@@ -29,6 +29,10 @@ int throttle_spend(void *throttle, uint64_t bytes);
 /* Return the last sequence that the chain covers; 0 if it has no file. */
 uint64_t compact_chain_to(const struct wal_private *w);
 uint64_t compact_delta_records(const struct snapshot_manifest *chain);
+/* Read the plain size of a file of the chain: that before compression. */
+void compact_measure_file(struct wal_private *w, unsigned i);
+/* Return the plain size of the chain's files from index `first` on. */
+uint64_t compact_plain_bytes(const struct compaction *c, unsigned first);
 /* Whether files should be merged, and the disk has the space. */
 bool compact_merge_is_due(struct wal_private *w);
 /* Compact the entries after the chain through `to`, which must be durable, into
@@ -69,12 +73,12 @@ int compact_space_take(struct wal_private *w, uint64_t bytes,
                        struct err_info *info);
 /* Return the size of the largest file that can be written now. */
 uint64_t compact_space_free(struct wal_private *w);
-/* Return the size of a merge of files with this size: without any margin, and
- * at most. For a base, `live` is the sample of its keys; otherwise NULL. */
-uint64_t compact_space_likely(uint64_t file_bytes, const struct live *live);
-uint64_t compact_space_most(uint64_t file_bytes, const struct live *live);
-/* Whether the entry leaves the space for a base. The caller holds no lock. */
-bool compact_space_admits(struct wal_private *w, const struct entry *e);
+/* Return the most that a merge of files with this plain size can take. For a
+ * base, `live` is the sample of its keys; otherwise NULL. */
+uint64_t compact_space_most(uint64_t plain_bytes, const struct live *live);
+/* Return how many bytes the space for a base would lack after the entry; 0
+ * admits the entry. The caller holds no lock. */
+uint64_t compact_space_admit(struct wal_private *w, const struct entry *e);
 /* Whether that space remains after another file was written, once the files
  * that it replaces are freed. Waits like an append. The caller holds no lock.
  */
@@ -94,6 +98,8 @@ bool compact_space_is_tight(const struct wal_private *w);
 void compact_space_check_quota(struct wal_private *w);
 /* If the disk is too small for a reserve, keep the log short instead. */
 void compact_space_check_small(struct wal_private *w);
+/* If space is lacking, wait for that of deleted files. */
+void compact_space_settle(struct wal_private *w);
 /* The caller of the next three functions holds `lock`.
  *
  * Measure the disk; set compaction.plan and the limit of the log. */
@@ -132,7 +138,7 @@ int compact_now(struct wal_private *w, bool limited, struct err_info *info);
 struct space_wait {
     unsigned n_tries, n_vain;
     uint64_t until_ns;
-    bool is_refused; /* by compact_space_admits; the caller sets it */
+    bool is_refused; /* by compact_space_admit; the caller sets it */
 };
 bool compact_await_space(struct wal_private *w, const struct entry *e,
                          struct space_wait *wait);

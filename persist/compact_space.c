@@ -2,10 +2,10 @@
  *
  * Only a new base drops dead data, and it is written next to the old chain. So
  * an append that sets a key must leave the space for a base, counted as if the
- * log had become deltas. Those are sorted by key, so they may not compress as
- * the log did. A deletion is never refused for that: it makes the
- * base smaller. The files of the log and the program's snapshot leave the same
- * space.
+ * log had become deltas. All files count with their plain size, because a merge
+ * sorts the records and may not compress as its inputs did. A deletion is never
+ * refused for that: it makes the base smaller. The files of the log and the
+ * program's snapshot leave the same space.
  *
  * Another program can take that space. dir/reserve is a file of zeroes that is
  * emptied then. While it is empty, also in a later process, the log leaves its
@@ -35,7 +35,8 @@ enum {
     PROBE_PAUSE_S_MAX = 64,
     CREDIT_BYTES_MAX = 1024 * 1024, /* appended between two measurements */
     RECORD_BYTES = 12, /* more for an operation in a delta than in the log */
-    STEP_PART = 8,     /* of the disk; no segment of the log is larger */
+    LOAN_PART = 24, /* of the space for a base; an eighth of that is a margin */
+    STEP_PART = 8,  /* of the disk; no segment of the log is larger */
     PLENTY = 4 /* the reserve grows by at most this part of the free space */
 };
 
@@ -96,17 +97,9 @@ bool compact_space_is_in_use(const struct wal_private *w)
 
 /* ---- the space for a base -------------------------------------------------*/
 
-uint64_t compact_space_likely(uint64_t file_bytes, const struct live *live)
+uint64_t compact_space_most(uint64_t plain_bytes, const struct live *live)
 {
-    return live != NULL && live->unit > 0
-               ? number_min(file_bytes,
-                            live_bytes(live) - LIVE_SPARE_UNITS * live->unit)
-               : file_bytes;
-}
-
-uint64_t compact_space_most(uint64_t file_bytes, const struct live *live)
-{
-    uint64_t bytes = file_bytes + file_bytes / 8;
+    uint64_t bytes = plain_bytes + plain_bytes / 8;
 
     return live != NULL && live->unit > 0
                ? number_min(bytes, live_bytes(live) * 4 / 3)
@@ -138,7 +131,7 @@ void compact_space_plan(struct wal_private *w)
     uint64_t own = log.file_bytes + w->counters.chain_bytes + written;
     uint64_t n_records = raftlog_last_index(w->log) - e->covered_seq +
                          e->n_older_extra + e->n_recent_extra;
-    uint64_t files = w->counters.chain_bytes +
+    uint64_t files = e->chain_plain_bytes +
                      raftlog_plain_bytes(w->log, e->covered_seq + 1) +
                      log.unframed_bytes + n_records * RECORD_BYTES;
     uint64_t base = compact_space_most(files, live);
@@ -151,9 +144,13 @@ void compact_space_plan(struct wal_private *w)
     } else {
         p->quota_bytes = own + w->compaction.reserve_bytes;
     }
-    p->loan_bytes = (base - compact_space_likely(files, live)) / 3;
+    /* The space of an unfinished file can still show as free. */
+    p->volume_bytes = written > 0
+                          ? number_min(p->free_bytes + own, p->volume_bytes)
+                          : p->free_bytes + own;
+    p->loan_bytes = base / LOAN_PART;
     p->spare_bytes =
-        (int64_t)(p->free_bytes + own) -
+        (int64_t)p->volume_bytes -
         (int64_t)(2 * log.segment_bytes_min + files + base + MARGIN_BYTES);
     /* A segment is released only when all of it has become deltas. */
     p->left_bytes =
@@ -168,44 +165,72 @@ void compact_space_plan(struct wal_private *w)
                        state_of(w) == SPACE_QUOTA ? UINT64_MAX : p->left_bytes);
 }
 
-static bool has_operation(const struct entry *e, bool deletes)
+struct mix {
+    uint64_t n_deletions;
+    uint64_t set_bytes; /* of the other operations; 0: there are none */
+};
+
+static struct mix mix_of(const struct entry *e)
 {
+    struct mix m = {0, 0};
+
     for (struct entry rest = *e, op; entry_next(&rest, &op);) {
-        if ((op.kind == ENTRY_DEL) == deletes) {
-            return true;
-        }
+        m.n_deletions += op.kind == ENTRY_DEL;
+        m.set_bytes += op.kind == ENTRY_DEL ? 0 : entry_size_in_batch(&op);
     }
-    return false;
+    return m;
+}
+
+/* Whether an entry makes the data smaller. The size of a deleted key is not
+ * known, so it counts as the mean. The sample shows if that was wrong: the data
+ * have then grown since the space ran out. */
+static bool shrinks(struct wal_private *w, struct mix m)
+{
+    const struct live *live = &w->estimate.live;
+    struct space_plan *p = &w->compaction.plan;
+
+    if (m.set_bytes == 0 || m.n_deletions == 0) {
+        return m.set_bytes == 0;
+    }
+    p->live_bytes = p->live_bytes == 0 ? live_bytes(live) : p->live_bytes;
+    return m.set_bytes / m.n_deletions < live_mean_bytes(live) &&
+           live_bytes(live) < p->live_bytes + LIVE_SPARE_UNITS * live->unit;
 }
 
 /* Each byte takes space in a delta, and in the base. A batch that also deletes
  * may only move data, as the worker of a queue does, so it gets the loan. */
-bool compact_space_admits(struct wal_private *w, const struct entry *e)
+uint64_t compact_space_admit(struct wal_private *w, const struct entry *e)
 {
     struct space_plan *p = &w->compaction.plan;
     uint64_t size = entry_size(e) + RAFTLOG_ENTRY_OVERHEAD;
     int64_t cost = (int64_t)(size + compact_space_most(size, NULL));
-    bool admits = true;
+    uint64_t lacking = 0;
 
     if (__atomic_sub_fetch(&p->credit_bytes, cost, __ATOMIC_RELAXED) >= 0) {
-        return true;
+        return 0;
     }
     pthread_mutex_lock(&w->lock);
     compact_space_plan(w);
     int64_t credit = (p->spare_bytes - cost) / 2;
 
-    if (p->spare_bytes < cost && has_operation(e, false)) {
-        cost -= has_operation(e, true) ? (int64_t)p->loan_bytes : 0;
-        admits = p->spare_bytes >= cost;
+    if (p->spare_bytes >= cost) {
+        p->live_bytes = 0;
+    } else {
+        struct mix m = mix_of(e);
+
+        cost -= m.n_deletions > 0 ? (int64_t)p->loan_bytes : 0;
+        if (!shrinks(w, m) && p->spare_bytes < cost) {
+            lacking = (uint64_t)(cost - p->spare_bytes);
+        }
     }
-    if (!admits || (credit > 0 && w->compaction.n_refused == 0)) {
-        p->wanted_bytes = admits ? 0 : cost;
+    if (lacking > 0 || (credit > 0 && w->compaction.n_refused == 0)) {
+        p->wanted_bytes = lacking > 0 ? cost : 0;
     }
     __atomic_store_n(&p->credit_bytes,
                      credit < CREDIT_BYTES_MAX ? credit : CREDIT_BYTES_MAX,
                      __ATOMIC_RELAXED);
     pthread_mutex_unlock(&w->lock);
-    return admits;
+    return lacking;
 }
 
 bool compact_space_remains(struct wal_private *w, uint64_t freed_bytes)
@@ -214,6 +239,7 @@ bool compact_space_remains(struct wal_private *w, uint64_t freed_bytes)
     struct space_wait wait = {.is_refused = true};
     bool remains;
 
+    file_settle_space(w->dir);
     do {
         pthread_mutex_lock(&w->lock);
         compact_space_plan(w);
@@ -228,7 +254,8 @@ bool compact_space_remains(struct wal_private *w, uint64_t freed_bytes)
 bool compact_space_lend(struct wal_private *w, const struct entry *e)
 {
     struct space_plan *p = &w->compaction.plan;
-    bool lends = !p->is_lent && (!compact_can_run(w) || has_operation(e, true));
+    bool lends =
+        !p->is_lent && (!compact_can_run(w) || mix_of(e).n_deletions > 0);
 
     p->is_lent |= lends;
     return lends; /* the next try measures the disk */
@@ -270,6 +297,20 @@ uint64_t compact_space_lacking(const struct wal_private *w)
     return number_max(
         lacking_for(w, w->commit.refused_bytes),
         number_excess(w->compaction.plan.left_bytes, free_bytes(w)));
+}
+
+void compact_space_settle(struct wal_private *w)
+{
+    const struct space_plan *p = &w->compaction.plan;
+
+    pthread_mutex_lock(&w->lock);
+    compact_space_plan(w);
+    bool lacks = !w->compaction.stop && (p->spare_bytes < p->wanted_bytes ||
+                                         compact_space_lacking(w) > 0);
+    pthread_mutex_unlock(&w->lock);
+    if (lacks) {
+        file_settle_space(w->dir);
+    }
 }
 
 /* ---- the reserve ----------------------------------------------------------*/
@@ -318,6 +359,7 @@ static void use_reserve(struct wal_private *w, enum space_state state)
         (void)file_unlink(path);
     }
     file_close(f);
+    file_settle_space(w->dir);
     compact_space_measure(w);
 }
 
@@ -425,6 +467,7 @@ static void resize(struct wal_private *w, uint64_t from, uint64_t to)
         (void)file_truncate(f, number_min(from, to));
     }
     file_close(f);
+    file_settle_space(w->dir);
     if (rv == ERR_NOSPACE && free_bytes(w) >= 2 * (to - from)) {
         assume_quota(w);
     }

@@ -55,6 +55,7 @@ void estimate_cut(struct estimate *e)
 void estimate_follow_chain(struct wal_private *w)
 {
     describe_chain(&w->estimate, &w->compaction.chain);
+    w->estimate.chain_plain_bytes = compact_plain_bytes(&w->compaction, 0);
     w->counters.chain_bytes = snapshot_chain_bytes(&w->compaction.chain, 0);
 }
 

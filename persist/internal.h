@@ -137,6 +137,7 @@ struct estimate {
     /* Operations of batches, less the one that each sequence stands for. */
     uint64_t n_older_extra, n_recent_extra;
     uint64_t n_base_records, n_delta_records;
+    uint64_t chain_plain_bytes;
 };
 
 struct counters {
@@ -175,10 +176,12 @@ enum space_state {
 
 /* The last measurement of the disk; see compact_space.c. */
 struct space_plan {
-    uint64_t free_bytes;  /* with the reserve */
-    uint64_t left_bytes;  /* the log leaves them free */
-    int64_t spare_bytes;  /* beyond the needs of the next base; < 0: lacking */
-    uint64_t loan_bytes;  /* of these needs, which deletions may use */
+    uint64_t free_bytes;   /* with the reserve */
+    uint64_t volume_bytes; /* those, and all files that the library counts */
+    uint64_t left_bytes;   /* the log leaves them free */
+    int64_t spare_bytes;   /* beyond the needs of the next base; < 0: lacking */
+    uint64_t loan_bytes;   /* of these needs, which deletions may use */
+    uint64_t live_bytes;   /* when the space ran out; 0: it has not */
     int64_t wanted_bytes; /* spare bytes for the last append that was refused */
     int64_t
         credit_bytes; /* atomic; may be appended until the next measurement */
@@ -190,6 +193,7 @@ struct space_plan {
 struct compaction {
     pthread_mutex_t lock;
     struct snapshot_manifest chain;
+    uint64_t plain_bytes[SNAPSHOT_FILES_MAX]; /* of its files */
     struct compact_limits limits;
     struct live live;       /* at the end of the chain */
     struct live next_live;  /* with the file being written */
@@ -207,7 +211,7 @@ struct compaction {
     pthread_cond_t wake;
     unsigned n_urgent;   /* calls that wait for the compaction */
     unsigned n_entering; /* those of them in compact_enter */
-    unsigned n_refused;  /* those that compact_space_admits has refused */
+    unsigned n_refused;  /* those that compact_space_admit has refused */
     bool has_caller;     /* atomic; from compact_enter to compact_leave */
     bool is_wanted;      /* the next pass is to begin now */
     bool lacks_space;    /* the same for an append on a full disk */

@@ -57,6 +57,7 @@ void live_update(struct live *l, uint64_t hash, bool exists, size_t bytes)
     }
     for (unsigned i = *bucket(l, hash) > 0 ? l->n_keys : 0; i-- > 0;) {
         if (l->hashes[i] == hash) {
+            l->dropped_bytes += number_max(l->sizes[i], l->unit);
             drop(l, i);
             break;
         }
@@ -74,6 +75,19 @@ uint64_t live_bytes(const struct live *l)
         bytes += number_max(l->sizes[i], l->unit);
     }
     return bytes;
+}
+
+/* A key that is smaller than the unit stands for several. The last keys can all
+ * be missing in the sample. */
+uint64_t live_mean_bytes(const struct live *l)
+{
+    uint64_t n = 0;
+
+    for (unsigned i = 0; i < l->n_keys; i++) {
+        n += number_max(l->unit / number_max(l->sizes[i], 1), 1);
+    }
+    return n == 0 ? l->size_max
+                  : (live_bytes(l) - LIVE_SPARE_UNITS * l->unit) / n;
 }
 
 size_t live_encode(const struct live *l, const struct snapshot_file *last,

@@ -27,6 +27,8 @@ struct live {
     uint64_t unit; /* a power of two; 0: the size is unknown */
     unsigned n_keys;
     uint32_t size_max; /* of all keys that were in the sample */
+    /* Deleted or replaced since live_clear or live_decode. */
+    uint64_t dropped_bytes;
     uint64_t hashes[LIVE_KEYS_MAX];
     uint32_t sizes[LIVE_KEYS_MAX];
     uint8_t n_in_bucket[LIVE_BUCKETS]; /* spares most keys the search */
@@ -38,6 +40,8 @@ void live_clear(struct live *l);
 void live_update(struct live *l, uint64_t hash, bool exists, size_t bytes);
 /* Return the size as uncompressed records; it errs on the large side. */
 uint64_t live_bytes(const struct live *l);
+/* Return the mean size of a key with its value. */
+uint64_t live_mean_bytes(const struct live *l);
 
 /* Encode the sample for a chain that ends with `last`. Returns the size. */
 size_t live_encode(const struct live *l, const struct snapshot_file *last,

@@ -225,7 +225,10 @@ static int open_chain(struct wal_private *w, struct err_info *info)
         return rv;
     }
     w->estimate.opened_seq = raftlog_last_index(w->log);
-    w->counters.chain_bytes = snapshot_chain_bytes(&w->compaction.chain, 0);
+    for (unsigned i = 0; i < w->compaction.chain.n_files; i++) {
+        compact_measure_file(w, i);
+    }
+    estimate_follow_chain(w);
     compact_space_measure(w);
     if (compact_space_is_in_use(w)) {
         compact_space_keep(w); /* finds a quota before the log takes a file */

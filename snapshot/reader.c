@@ -260,6 +260,11 @@ uint64_t snapshot_reader_n_records(const struct snapshot_reader *r)
     return r->footer.n_records;
 }
 
+uint64_t snapshot_reader_raw_bytes(const struct snapshot_reader *r)
+{
+    return r->footer.raw_bytes;
+}
+
 void snapshot_reader_skip_content_checksums(struct snapshot_reader *r)
 {
     snapshot_decoder_skip_content_checksums(r->decoder);

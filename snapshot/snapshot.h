@@ -145,6 +145,8 @@ int snapshot_reader_open(const char *path, struct snapshot_reader **out,
 const struct snapshot_meta *
 snapshot_reader_meta(const struct snapshot_reader *r);
 uint64_t snapshot_reader_n_records(const struct snapshot_reader *r);
+/* The size of all records, before compression. */
+uint64_t snapshot_reader_raw_bytes(const struct snapshot_reader *r);
 /* Check only the stored bytes of further blocks, and not also LZ4's checksum of
  * their content, which takes longer than decompressing them. For a caller that
  * checks the state hash of the records. */

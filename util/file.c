@@ -5,6 +5,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/btrfs.h>
 #include <linux/fs.h>
 #include <signal.h>
 #include <stdio.h>
@@ -586,6 +587,21 @@ int file_free_bytes(const char *path, uint64_t *out)
     }
     *out = (uint64_t)st.f_bavail * (uint64_t)st.f_frsize;
     return 0;
+}
+
+/* btrfs counts them when it commits its transaction, by default every 30 s.
+ * Other file systems refuse the request. */
+void file_settle_space(const char *dir)
+{
+    int fd = open_fd(dir, O_RDONLY | O_DIRECTORY);
+    uint64_t transaction;
+
+    if (fd >= 0) {
+        if (ioctl(fd, BTRFS_IOC_START_SYNC, &transaction) == 0) {
+            (void)ioctl(fd, BTRFS_IOC_WAIT_SYNC, &transaction);
+        }
+        close_fd(fd);
+    }
 }
 
 int file_boot_id(char out[FILE_BOOT_ID_SIZE])

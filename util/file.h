@@ -85,6 +85,8 @@ int file_lock(const char *path, struct file **out);
 /* Bytes that this process can use on the file system of path. Errors: ERR_IO
  * also if it reports no size. */
 int file_free_bytes(const char *path, uint64_t *out);
+/* Wait until file_free_bytes counts the files that were synced or deleted. */
+void file_settle_space(const char *dir);
 /* The kernel's id of the current boot, NUL-terminated. */
 enum { FILE_BOOT_ID_SIZE = 37 };
 int file_boot_id(char out[FILE_BOOT_ID_SIZE]);

@@ -122,7 +122,8 @@ set_tests_properties(crash/persist PROPERTIES LABELS crash TIMEOUT 300)
 # The library on a full disk. Under the thread sanitizer, those named library_* take minutes.
 add_library(full_disk OBJECT full_disk.c)
 target_link_libraries(full_disk PUBLIC persist PkgConfig::CMOCKA)
-target_link_options(full_disk INTERFACE LINKER:--wrap=file_free_bytes)
+target_link_options(full_disk INTERFACE LINKER:--wrap=file_free_bytes
+                    LINKER:--wrap=ioctl)
 foreach(name persist_full_disk library_reserve library_volume library_quota)
   add_executable(test_${name} test_${name}.c ${CMAKE_SOURCE_DIR}/tests/lib/small_disk.c)
   target_link_libraries(test_${name} PRIVATE full_disk)
@@ -145,7 +146,7 @@ add_executable(programs programs.c program.c program_batches.c
                ${CMAKE_SOURCE_DIR}/tests/sim/sim_random.c)
 target_link_libraries(programs PRIVATE concordkv::persist-static util)
 foreach(name clock_gettime pthread_cond_timedwait pwritev2 rename unlink fsync
-        statvfs)
+        fdatasync statvfs)
   target_link_options(programs PRIVATE LINKER:--wrap=${name})
 endforeach()
 add_test(NAME crash/programs COMMAND programs -n 20 $<TARGET_FILE:concordctl>)

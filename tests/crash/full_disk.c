@@ -1,7 +1,10 @@
 /* Implements full_disk.h. */
 #include "tests/crash/full_disk.h"
 
+#include <linux/btrfs.h>
 #include <sys/stat.h>
+
+#include "util/number.h"
 
 struct small_disk disk;
 bool hides_limit;
@@ -131,9 +134,68 @@ void await_reserve(uint64_t min, uint64_t max)
 }
 
 /* With hides_limit, the size of the disk acts as a quota. */
+static struct {
+    bool is_on;
+    uint64_t counted_bytes;
+    unsigned n_commits;
+} lag; /* atomic */
+
+struct folder {
+    char path[FILE_PATH_MAX];
+    uint64_t bytes;
+};
+
+static int add_size(void *folder, const char *name)
+{
+    struct folder *f = folder;
+    char path[FILE_PATH_MAX];
+    struct stat st;
+    if (file_path(path, f->path, name) == 0 && stat(path, &st) == 0 &&
+        S_ISREG(st.st_mode)) {
+        f->bytes += (uint64_t)st.st_size;
+    }
+    return 0;
+}
+
+/* In this order, a file that is renamed does not count twice. */
+static uint64_t snapshot_bytes(void)
+{
+    struct folder f = {.bytes = 0};
+    (void)file_path(f.path, disk.dir.path, "data/snapshots");
+    (void)file_list(f.path, add_size, &f);
+    (void)file_path(f.path, disk.dir.path, "data/snapshots/incoming");
+    (void)file_list(f.path, add_size, &f);
+    return f.bytes;
+}
+
+unsigned lag_free_space(bool is_on)
+{
+    __atomic_store_n(&lag.counted_bytes, snapshot_bytes(), __ATOMIC_RELAXED);
+    __atomic_store_n(&lag.is_on, is_on, __ATOMIC_RELAXED);
+    return __atomic_exchange_n(&lag.n_commits, 0, __ATOMIC_RELAXED);
+}
+
+int __real_ioctl(int fd, unsigned long request, void *argument);
+int __wrap_ioctl(int fd, unsigned long request, void *argument);
+int __wrap_ioctl(int fd, unsigned long request, void *argument)
+{
+    if (request == BTRFS_IOC_START_SYNC &&
+        __atomic_load_n(&lag.is_on, __ATOMIC_RELAXED)) {
+        __atomic_store_n(&lag.counted_bytes, snapshot_bytes(),
+                         __ATOMIC_RELAXED);
+        __atomic_add_fetch(&lag.n_commits, 1, __ATOMIC_RELAXED);
+    }
+    return __real_ioctl(fd, request, argument);
+}
+
 int __wrap_file_free_bytes(const char *path, uint64_t *out)
 {
     int rv = __real_file_free_bytes(path, out);
+    if (rv == 0 && __atomic_load_n(&lag.is_on, __ATOMIC_RELAXED)) {
+        *out = number_excess(
+            *out + snapshot_bytes(),
+            __atomic_load_n(&lag.counted_bytes, __ATOMIC_RELAXED));
+    }
     if (rv == 0 && __atomic_load_n(&hides_limit, __ATOMIC_RELAXED)) {
         *out += UINT64_C(1) << 40;
     }
@@ -183,6 +245,7 @@ int volume_teardown(void **state)
 {
     (void)state;
     __atomic_store_n(&hides_limit, false, __ATOMIC_RELAXED);
+    (void)lag_free_space(false);
     small_disk_relieve(&disk);
     return 0;
 }

@@ -27,6 +27,9 @@ enum {
 
 extern struct small_disk disk;
 extern bool hides_limit; /* atomic; the size of the disk acts as a quota */
+/* As btrfs: the free space shows changes of data/snapshots only after a request
+ * to commit. Returns how many such requests there were since the last call. */
+unsigned lag_free_space(bool is_on);
 
 /* Callbacks: a store that fails, one with 2,000 keys, and one with one key. */
 int no_keys(void *engine, char ***keys, int *count);

@@ -28,11 +28,12 @@ enum { WAITS_MAX = 300, LIFE_S = 240 }; /* calls of host_run_ms; for a hang */
     X(bounds) X(copies) X(salvages)                                            \
     X(backups) X(shared_syncs) X(waiting_appends)                              \
     X(loads) X(sustained_loads) X(small_stacks)                                \
-    X(large_values) X(delayed_appends)
-/* clang-format on */
+    X(large_values) X(delayed_appends) X(signals)
 /* These need -f. */
 #define DISK_EVENTS(X)                                                         \
-    X(full_disks) X(small_volumes) X(filled_volumes) X(churns)
+    X(full_disks) X(small_volumes) X(filled_volumes)                           \
+    X(churns) X(shared_disks) X(uneven_queues)
+/* clang-format on */
 
 /* What outlasts a life. */
 struct world {
@@ -48,6 +49,8 @@ struct world {
         bool has_threads;            /* they work during callbacks */
         bool has_small_stack;        /* for some appends */
         bool has_sustained_load;     /* at its start */
+        bool has_signals;
+        unsigned n_copies; /* of each value, under keys that are far apart */
         unsigned file_bytes, threshold, value_bytes, n_keys;
         unsigned volume_mib; /* 0: the volume is large */
         bool is_quota;       /* df does not show that limit */
@@ -139,6 +142,7 @@ void end_with_crash(void);
 /* ---- program_disk.c ---- */
 void reset_disk(void); /* to the program's size */
 void step_full_disk(void);
+void step_shared_disk(void);
 void step_small_volume(void);
 
 /* ---- program_load.c ---- */

@@ -33,9 +33,22 @@ static void leave_free(uint64_t bytes)
     } while (!try_resize((now.f_blocks - now.f_bfree) * now.f_frsize + bytes));
 }
 
+static void op_with_retries(struct op op)
+{
+    for (unsigned n_waits = 0; !try_op(op); n_waits++) {
+        EXPECT(n_waits < WAITS_MAX);
+        host_run_ms(200);
+    }
+}
+
 static void append_with_retries(unsigned key, uint64_t stamp)
 {
-    for (unsigned n_waits = 0; !try_append(key, stamp); n_waits++) {
+    op_with_retries((struct op){.key = key, .stamp = stamp});
+}
+
+static void await_space(void)
+{
+    for (unsigned n_waits = 0; get_stats().no_space; n_waits++) {
         EXPECT(n_waits < WAITS_MAX);
         host_run_ms(200);
     }
@@ -86,11 +99,38 @@ void step_full_disk(void)
     for (unsigned key = 0; key < BATCH_KEYS_MAX; key++) {
         EXPECT(try_append(key, 0));
     }
-    for (unsigned n_waits = 0; get_stats().no_space; n_waits++) {
-        EXPECT(n_waits < WAITS_MAX);
-        host_run_ms(200);
-    }
+    await_space();
     world->seen.full_disks++;
+}
+
+/* Other programs leave less space than a queue has data. Its worker deletes
+ * jobs and sets a small value in one batch. */
+void step_shared_disk(void)
+{
+    enum { FIRST = 2000, N_JOBS = 840 };
+    if (!fills_disk) {
+        return;
+    }
+    unsigned n_deleted = ONE_OF(1, 6);
+    trace("share the disk");
+    start_compaction();
+    for (unsigned i = 0; i < N_JOBS; i++) {
+        EXPECT(try_append(FIRST + i, new_value(16 * KIB)));
+    }
+    step_compact();
+    leave_free(ONE_OF(3, 5, 8) * MIB);
+    for (unsigned i = 0; i < N_JOBS; i += n_deleted + 1) {
+        op_with_retries((struct op){.key = FIRST + i,
+                                    .n_more = n_deleted,
+                                    .deletions = (1U << n_deleted) - 1,
+                                    .stamp = new_value(8)});
+    }
+    reset_disk();
+    for (unsigned i = n_deleted; i < N_JOBS; i += n_deleted + 1) {
+        EXPECT(try_append(FIRST + i, 0));
+    }
+    await_space();
+    world->seen.shared_disks++;
 }
 
 /* ---- a small volume ---- */
@@ -100,7 +140,8 @@ enum { SMALL_KEYS = 60, QUEUE_KEYS = MAP_KEYS - SMALL_KEYS };
 
 static unsigned queue_key(unsigned i)
 {
-    return SMALL_KEYS + i % QUEUE_KEYS;
+    enum { STRIDE = 1201 }; /* has no divisor in common with QUEUE_KEYS */
+    return SMALL_KEYS + i * (p->n_copies > 1 ? STRIDE : 1) % QUEUE_KEYS;
 }
 
 static uint64_t data_bytes(void)
@@ -145,6 +186,7 @@ static void fill_with_queue(void)
         EXPECT(i < n_fitting);
     }
     world->seen.filled_volumes += grows;
+    world->seen.uneven_queues += p->n_copies > 1;
 }
 
 static void delete_queue(void)

@@ -219,23 +219,68 @@ static const char *wait_while_stalled(const char *path)
     return path;
 }
 
-#define CHANGE(type, name, parameters, arguments)                              \
+static unsigned *n_signals; /* NULL: none are sent */
+static __thread volatile sig_atomic_t is_signaled;
+
+static void on_signal(int number)
+{
+    (void)number;
+    is_signaled = true;
+    errno = EDOM; /* a careless handler */
+}
+
+void host_send_signals(unsigned *n)
+{
+    struct sigaction action = {.sa_handler = on_signal, .sa_flags = SA_RESTART};
+    EXPECT(sigaction(SIGUSR1, &action, NULL) == 0);
+    n_signals = n;
+}
+
+static bool is_interrupted(void)
+{
+    int before = errno;
+    is_signaled = false;
+    EXPECT(n_signals == NULL || raise(SIGUSR1) == 0);
+    errno = is_signaled ? EINTR : before;
+    return is_signaled;
+}
+
+/* FUSE does not sync by RWF_DSYNC, so that is refused. */
+static bool fails_write(int flags)
+{
+    static __thread unsigned n_writes;
+    if (n_signals != NULL && flags != 0) {
+        errno = EOPNOTSUPP;
+        return true;
+    }
+    return ++n_writes % 5 == 0 && is_interrupted();
+}
+
+WRAP(int, fdatasync, (int fd))
+{
+    if (n_signals != NULL) {
+        __atomic_add_fetch(n_signals, 1, __ATOMIC_RELAXED);
+    }
+    return is_interrupted() ? -1 : __real_fdatasync(fd);
+}
+
+#define CHANGE(type, name, parameters, arguments, fails)                       \
     WRAP(type, name, parameters)                                               \
     {                                                                          \
         wait_while_held();                                                     \
         if (__atomic_sub_fetch(&n_changes_left, 1, __ATOMIC_RELAXED) == 0) {   \
             raise(SIGKILL);                                                    \
         }                                                                      \
-        return __real_##name arguments;                                        \
+        return (fails) ? -1 : __real_##name arguments;                         \
     }
 
 CHANGE(ssize_t, pwritev2,
        (int fd, const struct iovec *v, int n, off_t at, int flags),
-       (fd, v, n, at, flags))
+       (fd, v, n, at, flags), fails_write(flags))
 CHANGE(int, rename, (const char *from, const char *to),
-       (from, wait_while_stalled(to)))
-CHANGE(int, unlink, (const char *path), (path))
-CHANGE(int, fsync, (int fd), (fd))
+       (from, wait_while_stalled(to)), false)
+CHANGE(int, unlink, (const char *path), (path), false)
+CHANGE(int, fsync, (int fd), (fd), is_interrupted())
 
 /* ---- files ---- */
 

@@ -41,6 +41,10 @@ bool host_has_stalled(void);
 /* Kill the process before its nth change of a file from now; 0: never. */
 void host_crash_at(unsigned nth);
 
+/* From now on, act as FUSE does: a signal arrives during each sync and some
+ * writes, and fails the call unless it is blocked. *n counts such syncs. */
+void host_send_signals(unsigned *n);
+
 /* Report much free space, as a file system with a quota does. */
 void host_hide_limit(bool is_on);
 /* The size of all files below a path. */

@@ -20,14 +20,16 @@ static uint64_t bytes_after(uint64_t seq)
     return bytes;
 }
 
-/* The same without what compresses well: the values of a batch are equal. */
+/* The same without what compresses well: the values of a batch are equal, and
+ * so are the copies of a value. */
 static uint64_t distinct_bytes_after(uint64_t seq)
 {
     uint64_t bytes = 0;
     while (seq < p->last) {
         const struct op *op = &world->ops[++seq];
         bool has_value = (~op->deletions & ((2U << op->n_more) - 1)) != 0;
-        bytes += has_value ? map_stamp_bytes(op->stamp) : 0;
+        bool is_copy = (op->stamp >> 32) % p->n_copies != 0;
+        bytes += has_value && !is_copy ? map_stamp_bytes(op->stamp) : 0;
     }
     return bytes;
 }

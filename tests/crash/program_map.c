@@ -8,6 +8,13 @@
 
 enum { STAMP_BYTES = 17, NOISE_BYTES = 1 << 20 };
 
+static unsigned n_copies = 1;
+
+void map_repeat_values(unsigned n)
+{
+    n_copies = n;
+}
+
 uint64_t map_stamp(uint32_t serial, uint32_t size)
 {
     return (uint64_t)serial << 32 | size;
@@ -46,8 +53,8 @@ const char *map_value(uint64_t stamp)
     }
     EXPECT(size <= MAP_VALUE_MAX);
     sprintf(text, "%016" PRIx64 " ", stamp);
-    memcpy(text + STAMP_BYTES, noise + (stamp >> 32) * 648055 % NOISE_BYTES,
-           size);
+    memcpy(text + STAMP_BYTES,
+           noise + (stamp >> 32) / n_copies * 648055 % NOISE_BYTES, size);
     text[STAMP_BYTES + size] = '\0';
     return text;
 }

@@ -19,6 +19,8 @@ struct map {
     enum { MAP_WORKS, MAP_FAILS, MAP_SEEKS } manner;
 };
 
+/* Give n serials in a row the same text, so that some files compress. */
+void map_repeat_values(unsigned n);
 uint64_t map_stamp(uint32_t serial, uint32_t size);
 /* The size of a key with this value; 0 for the stamp 0. */
 uint64_t map_stamp_bytes(uint64_t stamp);

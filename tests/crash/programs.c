@@ -18,6 +18,8 @@
  *   - the directory is bounded by the live data (is_bounded)
  *   - a program with little data continues on a full disk or a small volume
  *   - data of 40% of a volume can be overwritten, and deleting always leads out
+ *   - a worker empties its queue in the little space that other programs leave
+ *   - no signal fails a call
  *   - the compaction keeps up with a load, and the statistics show what waits
  *   - on a slower disk, appends are slowed but never wait for a compaction
  *   - no append waits longer than the manual allows (wait_ms_max)
@@ -65,13 +67,17 @@ static void live(bool is_last)
                                           step_outdate_snapshot,
                                           step_writers,
                                           step_writers};
-    static void (*const costly[])(void) = {step_queue, step_short_lives,
-                                           step_full_disk, step_load,
-                                           step_large_values};
+    static void (*const costly[])(void) = {step_queue,        step_short_lives,
+                                           step_full_disk,    step_load,
+                                           step_large_values, step_shared_disk};
     static void (*const ends[])(void) = {close_handles, close_handles,
                                          end_with_crash, end_with_copy,
                                          end_with_backup};
     alarm(LIFE_S);
+    map_repeat_values(p->n_copies);
+    if (p->has_signals) {
+        host_send_signals(&world->seen.signals);
+    }
     is_joint = p->is_joint && (draw(6) != 0 || p->is_copy || is_last);
     if (p->has_sustained_load) {
         p->has_sustained_load = false;
@@ -130,6 +136,8 @@ static bool run_program(uint64_t seed)
     p->has_batches = draw(3) != 0;
     p->is_binary = p->has_batches && draw(2) == 0;
     p->has_small_stack = draw(2) == 0;
+    p->has_signals = draw(3) == 0;
+    p->n_copies = ONE_OF(1, 1, 40, 200);
     p->has_sustained_load = seed % 7 == 0; /* costly */
     for (unsigned life = 1; status == 0 && life <= LIVES; life++) {
         sim_random_fork(&root, "steps", life, &steps);

@@ -1,6 +1,8 @@
 /* The library on small volumes, which it fills itself. */
 #include "tests/crash/full_disk.h"
 
+#include <sys/mount.h>
+
 #include "persist/visit.h"
 
 static void test_small_volume_accepts_every_append(void **state)
@@ -93,7 +95,10 @@ static void test_small_volume_that_is_full_can_be_emptied(void **state)
         }
         assert_int_equal(wal_get_stats(&wal, &stats), 0);
         assert_true(stats.no_space);
-        assert_in_range(stats.compressed_log_size, 2 * MIB, 3 * MIB);
+        compact_enter(wal.wal_private);
+        uint64_t plain = compact_plain_bytes(&wal.wal_private->compaction, 0);
+        compact_leave(wal.wal_private);
+        assert_in_range(plain, 2 * MIB, 3 * MIB);
         for (unsigned i = 0; i < n; i += batch) {
             assert_int_equal(change_jobs(&wal, i, batch, 0), 0);
         }
@@ -168,6 +173,155 @@ static void test_small_volume_that_is_full_accepts_a_move(void **state)
     assert_int_equal(append_or_compact(&wal, move + 1, 1), -1);
     assert_int_equal(append_or_compact(&wal, move, 2), 0);
     wal_destroy(&wal);
+    temp_dir_remove_path(temp_dir_path(&disk.dir, "data"));
+}
+
+static persist_stats_t stats_of(wal_t *wal)
+{
+    persist_stats_t stats;
+    assert_int_equal(wal_get_stats(wal, &stats), 0);
+    return stats;
+}
+
+static void remove_data(wal_t *wal)
+{
+    assert_int_equal(wal_destroy(wal), 0);
+    temp_dir_remove_path(temp_dir_path(&disk.dir, "data"));
+}
+
+/* Delete a key of change_jobs, and set another key in the same batch. */
+static int finish_job(wal_t *wal, unsigned job, uint64_t key, size_t size)
+{
+    static const char value[2000];
+    unsigned old = job * 2654435761U;
+    const wal_op_t ops[] = {{WAL_OP_DEL, &old, sizeof old, NULL, 0},
+                            {WAL_OP_SET, &key, sizeof key, value, size}};
+    return append_or_compact(wal, ops, 2);
+}
+
+static void test_shared_volume_accepts_batches_that_shrink(void **state)
+{
+    enum { N_JOBS = 3000 };
+    unsigned n = 0;
+    wal_t wal;
+    (void)state;
+    small_disk_leave(&disk, 48 * MIB); /* too little for a reserve */
+    open_data(&wal);
+    for (unsigned i = 0; i < N_JOBS; i += 100) {
+        assert_int_equal(change_jobs(&wal, i, 100, 4000), 0);
+    }
+    assert_int_equal(wal_compact_logs(&wal, NULL, no_keys, small_value), -1);
+    small_disk_leave(&disk, 5 * MIB);
+    assert_int_equal(wal_start_compaction(&wal, NULL, no_keys), 0);
+    /* These only seem to shrink the data: the deleted key does not exist. */
+    for (; finish_job(&wal, N_JOBS, n + 1, 2000) == 0; n++) {
+        assert_true(n < N_JOBS / 4);
+    }
+    for (uint64_t key = 1; key <= n; key++) {
+        wal_op_t op = {WAL_OP_DEL, &key, sizeof key, NULL, 0};
+        assert_int_equal(append_or_compact(&wal, &op, 1), 0);
+    }
+    assert_int_equal(append_random(&wal, 0), -1);
+    for (unsigned i = 0; i < N_JOBS; i++) {
+        assert_int_equal(finish_job(&wal, i, 0, 8), 0);
+    }
+    assert_int_equal(change_jobs(&wal, 0, 100, 4000), 0);
+    remove_data(&wal);
+}
+
+static void test_small_volume_cache_rewrites_no_base_for_one_key(void **state)
+{
+    enum { N_APPENDS = 200, VALUE = 1000 };
+    unsigned first = 0, next = 0, n_refused = 0;
+    wal_t wal;
+    (void)state;
+    small_disk_leave(&disk, 16 * MIB);
+    open_data(&wal);
+    assert_int_equal(wal_start_compaction(&wal, NULL, no_keys), 0);
+    for (; change_jobs(&wal, next, 1, VALUE) == 0; next++) {
+        assert_true(next < 8000);
+    }
+    assert_non_null(strstr(persist_errmsg(), " bytes are lacking"));
+    persist_stats_t full = stats_of(&wal);
+    for (unsigned end = next + N_APPENDS; next < end; next++) {
+        for (; change_jobs(&wal, next, 1, VALUE) != 0; n_refused++) {
+            assert_int_equal(change_jobs(&wal, first++, 1, 0), 0);
+            assert_true(first < next / 2);
+        }
+    }
+    assert_true(n_refused > 0);
+    assert_in_range(stats_of(&wal).compact_written_bytes -
+                        full.compact_written_bytes,
+                    0, 5 * full.compressed_log_size);
+    remove_data(&wal);
+}
+
+/* Each delta has the copies of one message, and a merge separates them. */
+static void test_small_volume_with_inboxes_can_be_emptied(void **state)
+{
+    enum { N_USERS = 100, SIZE = 4000, VOLUME = 16 * MIB };
+    struct err_info info;
+    unsigned n = 0;
+    char key[32], *message;
+    wal_t wal;
+    (void)state;
+    small_disk_leave(&disk, VOLUME);
+    open_data(&wal);
+    for (int rv = 0; rv == 0; n += rv == 0) {
+        assert_true(n * SIZE < VOLUME / 2);
+        snprintf(key, sizeof key, "key-%u", n / N_USERS);
+        (void)large_value(NULL, key, &message);
+        message[SIZE] = '\0';
+        snprintf(key, sizeof key, "%u:%u", n % N_USERS, n / N_USERS);
+        rv = wal_append(&wal, WAL_OP_SET, key, message);
+        free(message);
+        if (n % N_USERS == N_USERS - 1) {
+            assert_int_equal(compact_now(wal.wal_private, false, &info), 0);
+        }
+    }
+    assert_true(n * SIZE > VOLUME / 3);
+    for (unsigned i = 0; i < n; i++) {
+        snprintf(key, sizeof key, "%u:%u", i % N_USERS, i / N_USERS);
+        wal_op_t op = {WAL_OP_DEL, key, strlen(key), NULL, 0};
+        assert_int_equal(append_or_compact(&wal, &op, 1), 0);
+    }
+    assert_int_equal(change_jobs(&wal, 0, 100, SIZE), 0);
+    remove_data(&wal);
+}
+
+static void test_volume_whose_free_space_lags_accepts_overwrites(void **state)
+{
+    enum { N_JOBS = 1500 }; /* the most that the manual allows */
+    wal_t wal;
+    (void)state;
+    small_disk_leave(&disk, 18 * MIB);
+    open_data(&wal);
+    (void)lag_free_space(true);
+    assert_int_equal(wal_start_compaction(&wal, NULL, no_keys), 0);
+    for (unsigned i = 0; i < 5 * N_JOBS; i += 10) {
+        assert_int_equal(change_jobs(&wal, i % N_JOBS, 10, 4000), 0);
+    }
+    remove_data(&wal);
+    assert_true(lag_free_space(false) > 0);
+}
+
+static void test_volume_with_a_mount_point_is_rejected(void **state)
+{
+    static const char *const names[] = {"data/log", "data/snapshots"};
+    char path[FILE_PATH_MAX];
+    wal_t wal;
+    (void)state;
+    for (size_t i = 0; i < 2; i++) {
+        open_data(&wal);
+        assert_int_equal(wal_destroy(&wal), 0);
+        snprintf(path, sizeof path, "%s", temp_dir_path(&disk.dir, names[i]));
+        assert_int_equal(mount(path, path, NULL, MS_BIND, NULL), 0);
+        int rv = wal_init(&wal, temp_dir_path(&disk.dir, "data"), 0);
+        int error = errno;
+        assert_int_equal(umount2(path, MNT_DETACH), 0);
+        assert_true(rv == -1 && error == EINVAL);
+        assert_non_null(strstr(persist_errmsg(), "/data must be on one file"));
+    }
     temp_dir_remove_path(temp_dir_path(&disk.dir, "data"));
 }
 
@@ -396,6 +550,11 @@ int main(int argc, char **argv)
         volume_test(test_small_volume_that_is_full_can_be_emptied),
         volume_test(test_small_volume_with_compression_can_be_emptied),
         volume_test(test_small_volume_that_is_full_accepts_a_move),
+        volume_test(test_shared_volume_accepts_batches_that_shrink),
+        volume_test(test_small_volume_cache_rewrites_no_base_for_one_key),
+        volume_test(test_small_volume_with_inboxes_can_be_emptied),
+        volume_test(test_volume_whose_free_space_lags_accepts_overwrites),
+        volume_test(test_volume_with_a_mount_point_is_rejected),
         volume_test(test_small_volume_without_compaction_is_filled),
         volume_test(test_small_volume_retains_files_until_it_is_full),
         volume_test(test_small_volume_accepts_appends_during_a_call),

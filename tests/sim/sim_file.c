@@ -482,6 +482,11 @@ int file_free_bytes(const char *path, uint64_t *out)
     return 0;
 }
 
+void file_settle_space(const char *dir)
+{
+    (void)dir;
+}
+
 /* The interface does not name the node: it is the one that
  * runs now. */
 int file_pin_dir(const char *dir, struct file **pin, char out[FILE_PATH_MAX])
