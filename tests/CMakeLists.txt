@@ -203,6 +203,9 @@ foreach(name btrfs command_cost engine kill large lives power transactions)
   set(options_test_${name} DISK)
 endforeach()
 node_test(cluster/grouping ${CMAKE_CURRENT_SOURCE_DIR}/grouping/grouping.py ${ctl} ${node})
+node_test(cluster/direct ${CMAKE_CURRENT_SOURCE_DIR}/grouping/grouping.py ${ctl} ${node}
+          --direct --seed 21 --runs 16)
+node_test(cluster/routes ${CMAKE_CURRENT_SOURCE_DIR}/grouping/limits.py ${ctl} ${node})
 node_test(cluster/across ${CMAKE_CURRENT_SOURCE_DIR}/grouping/grouping.py ${ctl} ${node}
           --across --seed 33 --runs 8)
 node_test(cluster/nearest ${CMAKE_CURRENT_SOURCE_DIR}/grouping/grouping.py ${ctl} ${node}

@@ -19,7 +19,7 @@ set(tier_quick
     "^tidy/(commands|docs|layers|libraft|manual|mutants|owners|quotes|tiers|version|words)$")
 set(tier_usual "^sim/" "^cluster/" "^tidy/format$")
 # These clusters take too long for that tier.
-set(slow_clusters "^cluster/(bench.*|across|nearest|grouping|monitoring)$"
+set(slow_clusters "^cluster/(bench.*|across|direct|nearest|grouping|routes|monitoring)$"
     "^cluster/test_(backup_.*|btrfs|command_cost|lives|long_life|move|power|volumes)$")
 
 # Label the tests of the current directory. Call it after the last of them.

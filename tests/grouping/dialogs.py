@@ -178,6 +178,17 @@ def generate(seed, may_move):
     return [*Author(seed, may_move).dialog()]
 
 
+def without_stale_reads(steps):
+    """After READONLY, a follower may return old data."""
+    return [(name, [['READWRITE'] if command == ['READONLY'] else command for command in commands])
+            for name, commands in steps]
+
+
+def on_follower(command, reply):
+    """Return what a follower replies instead of this comparable reply of a leader."""
+    return 'slave' if (command, reply) == (['ROLE'], 'master') else reply
+
+
 def answered(commands):
     """Yield for each command whether it gets a reply."""
     mode = 'ON'

@@ -3,6 +3,7 @@
 
 Each runs in pipelines through a gateway, request by request at a node, and on Redis. The test
 compares replies, jobs of waiting workers, messages, invalidations, data, INFO and MONITOR.
+With --direct, the pipelines go to the nodes instead.
 
 Each seed also has a dialog, in which clients take turns to change and use rights, settings of
 connections and subscriptions. It must have the same replies in the three ways."""
@@ -22,7 +23,7 @@ import dialogs
 from programs import CALL, LARGE, TEAMS, generate
 from redis_data import Redis
 from testbed import ZONE_S, Cluster, Gateway, Refusal, expect, until
-from ways import Client, Grouped, Singly
+from ways import ALL_RIGHTS, LOGIN, AtFollower, Client, Direct, Grouped, Singly, find_leader
 
 # What needed_invalidations, beside_redis and with_all_receivers allow.
 # The manual has the same sentences.
@@ -35,6 +36,8 @@ ALLOWED = [
 MANUAL = Path(__file__).resolve().parents[2] / 'docs/reference/DIFFERENCES.md'
 RUNS_MIN = 6  # fewer seeds only repeat a failure, so they need not reach every path
 MODES = {'failovers': 'kill leaders during pipelines',
+         'direct': 'use no gateway: the seeds take turns at the leader and a follower, as the '
+                   'default and a named user',
          'across': 'delay the links between the nodes, and use a gateway on each node',
          'nearest': 'kill leaders in three zones, each with a gateway that has --route nearest'}
 # The modes with delayed links, and the fields of INFO for the code that only they reach.
@@ -82,6 +85,11 @@ def with_all_receivers(seen, wanted):
     return seen | {'replies': replies}
 
 
+def on_follower(seen):
+    """The commands of scripts appear only in MONITOR of the leader."""
+    return seen | {'monitor': [line for line in seen.get('monitor', ()) if not line[0]]}
+
+
 def in_any_version(command, reply):
     """Return the part of a reply in a dialog that does not depend on the version of Redis."""
     if command[0] in ('READONLY', 'READWRITE') or command[1:2] in (['NO-TOUCH'], ['SETINFO']):
@@ -110,11 +118,6 @@ def differences(ways):
             yield f'{aspect}: {name} {got}, but {other} {right}'
 
 
-def find_leader(cluster):
-    return until(lambda: next((n for n in cluster.nodes if n.call('ROLE')[0] == 'master'), None),
-                 'a node leads')
-
-
 def count_far_paths(nodes):
     return {name: sum(int(node.info()[name]) for node in nodes) for name in FAR_PATHS}
 
@@ -124,6 +127,7 @@ class Test:
         self.cluster, self.node, self.leader = cluster, single.nodes[0], find_leader(cluster)
         self.failovers = mode in ('failovers', 'nearest')
         self.may_move = mode == 'nearest'  # a gateway can change its node at any time
+        self.is_direct = mode == 'direct'
         self.pipeline_s = 0.002 + 6 * ZONE_S * self.may_move  # roughly
         self.done = collections.Counter()
         until(lambda: all(int(n.info()['feature_level']) >= 6 for n in (self.leader, self.node)))
@@ -241,12 +245,29 @@ class Test:
         self.leader = find_leader(self.cluster.start())
         return self.leader
 
+    def is_at_follower(self, seed):
+        return self.is_direct and seed % 2 == 1
+
+    def direct_node(self, seed):
+        return next(node for node in self.cluster.nodes
+                    if (node is not self.leader) == self.is_at_follower(seed))
+
+    @contextlib.contextmanager
+    def direct_way(self, seed):
+        node, login = self.direct_node(seed), LOGIN * (seed // 2 % 2)
+        self.leader.call(*ALL_RIGHTS)
+        with (AtFollower(node.port, node, self.leader, login=login) if self.is_at_follower(seed)
+              else Direct(node.port, node, login=login)) as way:
+            yield way
+        self.leader.call('ACL', 'DELUSER', LOGIN[1])  # a dialog lists the users
+
     def check_program(self, seed):
         """Return whether the program of this seed has shown no difference."""
         dice = random.Random(seed)
         ports = {role: dice.choice(self.gateways).port if self.gateways else self.gateway.port
                  for role in ('port', 'subscriber', 'operator', *TEAMS)}
-        with (Grouped(server=self.leader, nodes=self.gateways, **ports) as gateway,
+        with (self.direct_way(seed) if self.is_direct else
+              Grouped(server=self.leader, nodes=self.gateways, **ports) as gateway,
               Singly(self.node.port, self.node) as node,
               Singly(self.redis.port, self.redis) as redis):
             for round_ in generate(seed):
@@ -258,7 +279,8 @@ class Test:
                 grouped, alone = (needed_invalidations(seen, real) for seen in (grouped, alone))
                 if fails or self.may_move:
                     grouped = with_all_receivers(grouped, alone)
-                found = [*differences({'grouped': grouped, 'alone': alone}),
+                wanted = on_follower(alone) if self.is_at_follower(seed) else alone
+                found = [*differences({'grouped': grouped, 'alone': wanted}),
                          *differences(beside_redis(round_, alone, real, self.version))]
                 self.done.update(requests=len(real['replies']), kills=round_.count_endless(),
                                  jobs=sum(job is not None for job in real['jobs']))
@@ -270,6 +292,8 @@ class Test:
     def check_dialog(self, seed):
         """Return whether the dialog of this seed has shown no difference."""
         def port_of(name):
+            if self.is_direct:
+                return self.direct_node(seed).port
             if self.may_move and name == 'operator':
                 return self.leader.port  # a move would lose the reply to a change of users
             gateway = dice.choice(self.gateways or [self.gateway])
@@ -278,6 +302,8 @@ class Test:
 
         dice, lines = random.Random(seed), []
         steps = dialogs.generate(seed, self.may_move)
+        if self.is_at_follower(seed):
+            steps = dialogs.without_stale_reads(steps)
         failing = self.may_move and dice.choice([s for s in steps if s[0] in dialogs.APPS])
         for server in self.node, self.redis, *self.cluster.nodes, self.gateway, *self.gateways:
             until(lambda: server.call('PUBSUB', 'NUMPAT') == 0, 'the last subscriber has left')
@@ -298,6 +324,8 @@ class Test:
                     grouped = [(command, as_allowed(command, got, right, lost))
                                for (command, got), (_, right) in zip(grouped, alone)]
                 old, real = ([(c, in_any_version(c, r)) for c, r in seen] for seen in (alone, real))
+                if self.is_at_follower(seed):
+                    alone = [(c, dialogs.on_follower(c, r)) for c, r in alone]
                 found = [*differences({'grouped': {'step': grouped}, 'alone': {'step': alone}}),
                          *differences({'alone': {'step': old}, 'Redis': {'step': real}})]
                 self.done.update(steps=1)
@@ -345,14 +373,15 @@ def main():
         print(dict(done))
         if args.mode == 'across':
             across.check(cluster.nodes, test.leader, test.gateways)
-        elif args.mode != 'nearest':
+        elif args.mode not in ('nearest', 'direct'):
             test.check_idle_waiter()
             test.check_follower()
             test.check_failover()
             test.check_watch('leader')
-        if args.mode != 'across':
+        if args.mode not in ('across', 'direct'):
             test.check_watch('follower')
-    needed = [*FAR_PATHS] * (args.mode in FAR_MODES) + ['batches'] + ['failovers'] * test.failovers
+    needed = [*FAR_PATHS] * (args.mode in FAR_MODES) + ['failovers'] * test.failovers
+    needed += ['batches'] * (not test.is_direct)
     if done['seeds'] >= parser.get_default('runs') and not test.may_move:
         needed += 'jobs', 'kills'
     missing = [name for name in needed if not done[name]]

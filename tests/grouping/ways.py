@@ -6,12 +6,20 @@ import socket
 import time
 
 from programs import ENDLESS, N_WORKERS, TEAMS
-from testbed import WAIT_S, Connection, Failure, Refusal, until
+from testbed import WAIT_S, Connection, Failure, Refusal, expect, info_fields, until
 
 # The commands with which this file controls a round.
 OWN = 'info', 'config', 'client', 'script', 'spublish'
 CONTENTS = ['GET s1', 'GET s2', 'LRANGE urgent 0 -1', 'LRANGE bulk 0 -1', 'LRANGE done 0 -1',
             'ZRANGE z 0 -1', 'XRANGE x - +', 'XPENDING x g', 'HGETALL h', 'LRANGE chain 0 -1']
+# The named user.
+ALL_RIGHTS = 'ACL', 'SETUSER', 'app', 'on', '>secret', 'allkeys', 'allchannels', '+@all'
+LOGIN = 'AUTH', 'app', 'secret'
+
+
+def find_leader(cluster):
+    return until(lambda: next((n for n in cluster.nodes if n.call('ROLE')[0] == 'master'), None),
+                 'a node leads')
 
 
 def soon(condition, what):
@@ -62,13 +70,18 @@ def team_of(text):
 class Singly(contextlib.ExitStack):
     """Sends each request when the one before it and the pops that it causes are complete.
     Clients use `port`, or the port of their role in `ports`. The operator uses `server`, which has
-    a port and a log. `nodes` has a gateway for each node if clients use several nodes."""
+    a port and a log. `nodes` has a gateway for each node if clients use several nodes.
+    Clients first send the command `login`, if any."""
 
-    def __init__(self, port, server, nodes=(), **ports):
+    def __init__(self, port, server, nodes=(), login=(), **ports):
         super().__init__()
 
         def connect(*first, role=None):
-            return self.enter_context(Client(ports.get(role, port), *first))
+            client = self.enter_context(Client(ports.get(role, port)))
+            expect(not login or client.call(*login) == 'OK', 'the login has failed')
+            if first:
+                client.call(*first)
+            return client
 
         self.nodes = [self.enter_context(Client(node.port)) for node in nodes]
         self.operator = nodes and connect(role='operator')
@@ -86,8 +99,7 @@ class Singly(contextlib.ExitStack):
         self.log.seek(0, 2)
 
     def info(self, *sections):
-        lines = self.admin.call('INFO', *sections).splitlines()
-        return dict(line.split(':', 1) for line in lines if ':' in line)
+        return info_fields(self.admin.call('INFO', *sections))
 
     def await_pops(self):
         """One write follows the pops in the log, and another the pops that those cause."""
@@ -132,6 +144,9 @@ class Singly(contextlib.ExitStack):
         (self.operator or self.admin).many([['CLIENT', 'UNBLOCK', n] for n in waiting.values()])
         return [worker.receive() for worker in waiting]
 
+    def reset_statistics(self):
+        self.admin.call('CONFIG', 'RESETSTAT')
+
     def statistics(self):
         info = self.info('stats', 'commandstats', 'errorstats')
         return {
@@ -172,7 +187,7 @@ class Singly(contextlib.ExitStack):
         self.admin.call('CONFIG', 'SET', 'notify-keyspace-events', 'KA' * round_.notifies)
         seen = {'cached': [self.prepare(team, part) for team, part in parts]}
         with Client(server.port, 'MONITOR' if round_.is_monitored else 'PING') as monitor:
-            self.admin.call('CONFIG', 'RESETSTAT')
+            self.reset_statistics()
             replies = self.send({self.senders[team][p.sender]: p.pipeline for team, p in parts})
             seen['replies'] = [*zip((c for _, p in parts for c in p.pipeline),
                                     (reply for team in replies for reply in team))]
@@ -208,3 +223,34 @@ class Grouped(Singly):
             client.call('DBSIZE')  # it follows the pops on all nodes
         self.await_pops()
         return replies
+
+
+class Direct(Grouped):
+    """Sends all pipelines at once to a node. There a request does not wait for the pops that a push
+    before it has caused, so the requests go singly while workers wait."""
+
+    def send(self, pipelines):
+        return (Singly if self.waiting else Grouped).send(self, pipelines)
+
+
+class AtFollower(Direct):
+    """The leader runs scripts and some other writes for its followers, and counts what they do.
+    So the statistics are the sums of both nodes."""
+
+    def __init__(self, port, server, leader, **how):
+        super().__init__(port, server, **how)
+        self.leader = self.enter_context(Client(leader.port))
+        self.log = self.enter_context(leader.log.open())
+        self.log.seek(0, 2)
+
+    def reset_statistics(self):
+        super().reset_statistics()
+        self.leader.call('CONFIG', 'RESETSTAT')
+
+    def info(self, *sections):
+        info = super().info(*sections)
+        for name, text in info_fields(self.leader.call('INFO', *sections)).items():
+            if name.startswith(('keyspace_', 'errorstat_', 'cmdstat_')):
+                own = iter(re.findall(r'\d+', info.get(name, '')))
+                info[name] = re.sub(r'\d+', lambda n: str(int(n[0]) + int(next(own, 0))), text)
+        return info
