@@ -112,18 +112,21 @@ class Side:
                         for _ in range(CROWD.n_clients)]
         for step in cost_loads.fill():
             exchange(self.clients, [step])
+        self.named = [stack.enter_context(Connection(int(servers[-1].port), None))]
+        exchange(self.named, [[('AUTH', *cost_loads.LOGIN)]])
 
     def supply(self, load: Load, n_requests: int) -> None:
         exchange(self.clients, [[words for n in range(n_requests) for words in load.supply(n)]])
 
     def send(self, load: Load, n_requests: int) -> None:
         _, n_clients, depth, _ = load.shape
+        clients = self.named if load.is_named else self.clients
         for _ in range(n_requests // (n_clients * depth)):
             requests = [load.steps(self.n_sent + n) for n in range(n_clients * depth)]
             self.n_sent += len(requests)
             for steps in zip(*requests):
-                exchange(self.clients, [[words for step in steps[n::n_clients] for words in step]
-                                        for n in range(n_clients)])
+                exchange(clients, [[words for step in steps[n::n_clients] for words in step]
+                                   for n in range(n_clients)])
 
     def snapshots(self) -> list[tuple[str, str]]:
         infos = [node.info() for node in self.nodes]
@@ -156,7 +159,7 @@ def start(stack: contextlib.ExitStack, meter: Meter, name: str, programs: Path, 
         cluster.add(Node(common.address_in(0, port + 2 * n - 2), programs / 'concordkv', folder, n,
                          '--initial-cluster', ','.join(f'{k}={at}' for k, at in peers.items()),
                          '--election-timeout-ms', 3000 if n == 1 else 60_000, *PATIENT,
-                         peer=peer, enter=meter.prefix))
+                         '--users-need-password', 'no', peer=peer, enter=meter.prefix))
     for node in cluster.nodes:
         node.await_log('node_started')
     for node in cluster.nodes:

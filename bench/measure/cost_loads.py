@@ -6,6 +6,7 @@ from typing import Callable, Iterator, NamedTuple, Sequence
 from common import Words
 
 N_KEYS, N_HASHES, N_FIELDS, EPOCH_S = 2000, 200, 10, 1_800_000_000
+LOGIN = 'app', 'secret'  # of the named user
 Step = Sequence[Words]  # commands that a client sends together
 
 
@@ -21,11 +22,13 @@ PIPELINE, CROWD, SINGLE = (Shape('pipeline', 1, 32, 1920), Shape('16 clients', 1
 
 
 class Load(NamedTuple):
-    """`steps` makes a request from its number. `supply` makes commands that are not counted."""
+    """`steps` makes a request from its number. `supply` makes commands that are not counted.
+    `is_named`: the clients have logged in as a named user."""
     name: str
     shape: Shape
     steps: Callable[[int], Sequence[Step]]
     supply: Callable[[int], Step] = lambda n: ()
+    is_named: bool = False
 
     @property
     def title(self) -> str:
@@ -145,6 +148,8 @@ def lock(n: int) -> Sequence[Step]:
 
 LOADS = (
     Load('`SET`', PIPELINE, lambda n: command('SET', user(n), value(n))),
+    Load('`SET` of a named user', PIPELINE, lambda n: command('SET', user(n), value(n)),
+         is_named=True),
     Load('`GET`', PIPELINE, lambda n: command('GET', user(n))),
     Load('`LPUSH`', PIPELINE, lambda n: command('LPUSH', 'list', job(n))),
     Load('`HSET`', PIPELINE, lambda n: command(
@@ -166,7 +171,8 @@ LOADS = (
 
 
 def fill() -> Iterator[Step]:
-    """The scripts and the data with which each server begins."""
+    """The user, the scripts and the data with which each server begins."""
+    yield [('ACL', 'SETUSER', LOGIN[0], 'on', f'>{LOGIN[1]}', '~*', '&*', '+@all', '-@dangerous')]
     yield [('SCRIPT', 'LOAD', text) for text in DIGESTS]
     for first in range(0, N_KEYS, 200):
         numbers = range(first, first + 200)
