@@ -305,6 +305,7 @@ class Window(Routes):
     """A node begins only the writes that it can apply in 150 ms (node/session/intake.h)."""
     OPTIONS = '--keyspace-events', 'KA'
     N_CLIENTS, N_WRITES = 32, 128
+    N_FIRST = 256  # enough for three samples of node/machine/window.c
     # A write takes over 1 ms to compare its key with the patterns. So the window has about 100
     # writes, and the bound below also holds on a machine that is several times as fast.
     WRITE = 'INCR', 'n' * 160
@@ -318,8 +319,9 @@ class Window(Routes):
             with Client(route.node.port, 'PING') as subscriber:
                 subscriber.many([['PSUBSCRIBE', pattern] for pattern in self.PATTERNS])
                 # Below the window. From these writes, the node learns how long one takes.
-                for first in range(1, 129, 8):
+                for first in range(1, self.N_FIRST, 8):
                     self.assertEqual(single.many(8 * [self.WRITE]), [*range(first, first + 8)])
+                single.call('DBSIZE')  # a follower can reply to a write before it has applied it
                 with frozen(route.entrance):
                     for client in clients:
                         client.send(*self.N_WRITES * [self.WRITE])
@@ -329,9 +331,10 @@ class Window(Routes):
             n_all = self.N_CLIENTS * self.N_WRITES
             for numbers in replies:
                 self.assert_same(numbers, sorted(numbers), "the order of a client's writes")
-            self.assert_same(sorted(sum(replies, [place])), range(129, 130 + n_all), 'all replies')
-            self.assertGreater(place - 129, 0, 'the single write has arrived first')
-            self.assertLess(place - 129, n_all // 2, 'the writes before the single one')
+            first = self.N_FIRST + 1
+            self.assert_same(sorted(sum(replies, [place])), range(first, first + n_all + 1), 'all')
+            self.assertGreater(place - first, 0, 'the single write has arrived first')
+            self.assertLess(place - first, n_all // 2, 'the writes before the single one')
 
         self.on_each_route(check)
 
