@@ -319,6 +319,47 @@ class Healing(unittest.TestCase):
         self.assertIn('run: concordctl salvage', node.last_line())
         self.assertIn('lost: all later writes', ctl('salvage', node.dir))
 
+    def start_with(self, node, old, part):
+        """Start the stopped node with a part of the directory `old`. Return what it logs."""
+        subprocess.run(['sh', '-c', f'cd "$0" && rm -r {part} && cp -a "$1"/{part} .', node.dir,
+                        old], check=True)
+        before = len(node.logged())
+        node.start()
+        until(lambda: not node.is_running() or 'node_started' in node.logged()[before:], 'a start')
+        return node.logged()[before:]
+
+    def test_parts_from_before_a_healing_are_repaired(self):
+        self.begin(3)
+        for node, part in zip(self.nodes[1:], ('log', 'snapshots')):
+            node.freeze()
+            old = shutil.copytree(node.dir, self.cluster.dir / f'old-{part}')
+            shutil.rmtree(node.dir / 'log')
+            node.resume()
+            self.write(1)
+            check(node)
+            node.until_logged('damage_healed')
+            self.write(1)
+            self.expect_all()
+            node.stop()
+            self.assertIn('voting_suspended', self.start_with(node, old, part))
+            self.expect_all()
+
+    def test_parts_from_before_a_salvage_or_restore_are_rejected(self):
+        node = self.begin(1)
+        node.stop()
+        old = shutil.copytree(node.dir, self.cluster.dir / 'old')
+        flip(segments(node)[-1])
+        ctl('salvage', node.dir)
+        salvaged, restored = node.dir.rename(self.cluster.dir / 'salvaged'), old.with_name('new')
+        ctl('restore --cluster-name concordkv', old, '--data-dir', restored,
+            '--initial-cluster', f'1={node.peer}')
+        for new, part in itertools.product((salvaged, restored),
+                                           ('log', 'snapshots', 'hardstate.?')):
+            shutil.copytree(new, node.dir)
+            self.assertIn('another cluster', self.start_with(node, old, part))
+            self.assertEqual(node.process.wait(WAIT_S), 1)
+            shutil.rmtree(node.dir)
+
     def test_copy_after_save_starts_with_a_much_later_hard_state(self):
         node = self.begin(1)
         node.call('SAVE')
