@@ -220,7 +220,8 @@ void step_small_volume(void)
         }
     }
     world->seen.small_volumes++;
-    if (!p->is_quota && draw(p->volume_mib > 16 ? 6 : 3) == 0) {
+    unsigned n_lives = p->n_copies > 1 ? 2 : p->volume_mib > 16 ? 6 : 3;
+    if (!p->is_quota && draw(n_lives) == 0) {
         fill_with_queue();
         if (draw(2) == 0) { /* else the next life does */
             delete_queue();

@@ -137,7 +137,7 @@ static bool run_program(uint64_t seed)
     p->is_binary = p->has_batches && draw(2) == 0;
     p->has_small_stack = draw(2) == 0;
     p->has_signals = draw(3) == 0;
-    p->n_copies = ONE_OF(1, 1, 40, 200);
+    p->n_copies = ONE_OF(1, 40, 200);
     p->has_sustained_load = seed % 7 == 0; /* costly */
     for (unsigned life = 1; status == 0 && life <= LIVES; life++) {
         sim_random_fork(&root, "steps", life, &steps);
