@@ -175,6 +175,7 @@ static void copy_exec_class(struct call *call, const struct call *exec)
     call->role = CALL_EXEC;
     call->is_write = exec->is_write;
     call->holds_writes = exec->holds_writes;
+    call->may_be_passed = exec->may_be_passed;
 }
 
 struct call *call_new_folded(const struct call *exec,
@@ -431,8 +432,14 @@ static void classify_plain(struct call *call, uint32_t argc,
     call->is_blocking = ((c->categories & CATEGORY_BLOCKING) != 0 ||
                          c->code == COMMAND_CODE_CHANGES) &&
                         is_valid(c, argc, argv) && may_block(c, argc, argv);
-    call->holds_writes = !writes || call->is_blocking ||
-                         kills_script(c, argv) || !is_valid(c, argc, argv);
+    call->sets_caching = c->code == COMMAND_CODE_CLIENT && call->is_setting &&
+                         command_is(argv[1], "CACHING");
+    call->holds_writes = writes ? call->is_blocking || kills_script(c, argv) ||
+                                      !is_valid(c, argc, argv)
+                                : !call->sets_caching;
+    call->may_be_passed =
+        !call->is_write && !call->is_blocking &&
+        (c->flags & (COMMAND_READ | COMMAND_LOCAL)) == COMMAND_READ;
 }
 
 /* Whether the command may remove an element from a queue, which then exists
@@ -476,6 +483,8 @@ static void classify(struct call_context *x, struct call *call, uint32_t argc,
         call->is_write = x->multi_writes;
         call->n_elements = x->n_multi_pops;
         call->holds_writes = !x->multi_writes || x->multi_holds;
+        call->may_be_passed =
+            was_in_multi && !x->multi_writes && !x->multi_holds;
         break;
     case COMMAND_CODE_DISCARD:
         call->role = was_in_multi ? CALL_DISCARD : CALL_PLAIN;

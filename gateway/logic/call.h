@@ -33,6 +33,10 @@ struct call {
     /* Later writes wait until this call is answered. The cluster may store no
      * reply for it, and a repetition after a later write would be wrong. */
     bool holds_writes;
+    /* A read that does not hold writes if it is sent with a stamp; see
+     * LINK_PASSED. */
+    bool may_be_passed;
+    bool sets_caching; /* CLIENT CACHING, whose reply is known */
     bool is_blocking;
     bool is_setting;            /* it changes the state of the connection */
     bool changes_subscriptions; /* SUBSCRIBE, UNSUBSCRIBE or a variant */
@@ -131,6 +135,11 @@ static inline struct bytes call_args(const struct call *call)
 static inline bool call_is_local(const struct call *call)
 {
     return call->role == CALL_LOCAL || call->role == CALL_FINAL;
+}
+
+static inline bool call_is_passed(const struct call *call)
+{
+    return call->stamp.sequence != 0 && !call->is_write;
 }
 
 static inline size_t call_memory(const struct call *call)

@@ -1,8 +1,10 @@
 /* Sends the calls of a client over the active link.
  *
- * Invariant: while a write is on the link, each unanswered call before it is a
- * write of the same session whose reply the cluster stores, or belongs to a
- * transaction that is such a write. recovery.c relies on that. */
+ * Invariant: while a write is on the link, each unanswered call before it has a
+ * stamp of the same session, or a reply that the gateway knows: it belongs to a
+ * transaction with such a stamp, or is CLIENT CACHING. The write runs only
+ * after the replies to those stamps are stored, or have arrived
+ * (node/link/stored_read.h). recovery.c relies on that. */
 #ifndef GATEWAY_LOGIC_DISPATCH_H
 #define GATEWAY_LOGIC_DISPATCH_H
 

@@ -24,7 +24,8 @@ static void enter_link(struct caller *c, struct call *call)
     q->unsent = call_after(call);
     q->n_sent++;
     q->n_sent_writes += call->is_write;
-    q->n_holding += call->holds_writes;
+    q->n_sent_stamps += call->stamp.sequence != 0;
+    q->n_holding += call->holds_writes && !call_is_passed(call);
     q->sent_bytes += call->size;
     if (call->stamp.sequence != 0) {
         q->session = call->stamp.session;
@@ -49,7 +50,8 @@ static void leave_link(struct caller *c, const struct call *call)
     assert(q->n_sent > 0 && q->sent_bytes >= call->size);
     q->n_sent--;
     q->n_sent_writes -= call->is_write;
-    q->n_holding -= call->holds_writes;
+    q->n_sent_stamps -= call->stamp.sequence != 0;
+    q->n_holding -= call->holds_writes && !call_is_passed(call);
     q->sent_bytes -= call->size;
     if (q->n_sent == 0) {
         q->unsent = caller_first(c);
@@ -97,6 +99,7 @@ bool queue_has_write_in_doubt(const struct caller *c)
 
 static void add_memory(struct queue *q, const struct call *call)
 {
+    q->n_writes += call->is_write;
     q->bytes += call_memory(call);
     q->pubsub_bytes += call->changes_subscriptions ? call_memory(call) : 0;
     q->reserved += call->queued.reserved;
@@ -104,6 +107,7 @@ static void add_memory(struct queue *q, const struct call *call)
 
 static void remove_memory(struct queue *q, const struct call *call)
 {
+    q->n_writes -= call->is_write;
     q->bytes -= call_memory(call);
     q->pubsub_bytes -= call->changes_subscriptions ? call_memory(call) : 0;
     q->reserved -= call->queued.reserved;

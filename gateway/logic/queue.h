@@ -42,9 +42,10 @@ struct queue {
     uint64_t reserved;
     struct call *unsent; /* the first call not on the link; or NULL */
     unsigned n_in_doubt;
+    uint64_t n_writes; /* in both lists */
     /* n_holding: sent calls for whose reply later writes must wait. */
-    uint64_t n_sent, n_sent_writes, n_holding, sent_bytes;
-    uint64_t session;      /* of the sent writes */
+    uint64_t n_sent, n_sent_writes, n_sent_stamps, n_holding, sent_bytes;
+    uint64_t session;      /* of the sent stamps */
     uint64_t progress_ms;  /* when a node last served the client */
     uint64_t retry_ms;     /* it sends nothing before this time; 0: no delay */
     unsigned n_lost_links; /* since its last reply */

@@ -42,7 +42,7 @@ static void rewrite(struct caller *c, struct bytes request)
     resp_parser_init(&parser, &c->input.parser.limits);
     if (resp_parse(&parser, request.data, request.size, &used, &argc, &argv) ==
             RESP_REQUEST &&
-        argc == old->argc && !old->is_write) {
+        argc == old->argc && !old->is_write && !call_is_passed(old)) {
         call = call_copy_with(old, argv);
     }
     resp_parser_close(&parser);
@@ -67,6 +67,8 @@ static void take_frame(struct caller *c, const struct link_head *head,
         replied(c, body, owner);
     } else if (head->kind == LINK_REWRITE && c->queue.n_sent > 0) {
         rewrite(c, body);
+    } else if (head->kind == LINK_CONFIRM) {
+        attachment_confirm(c);
     } else if (head->kind == LINK_TRACKED) {
         cached_note_key(c, body);
     } else {
@@ -146,7 +148,7 @@ static struct bytes take_frames(struct gateway *g, struct node *node,
         struct link_head head;
         struct bytes body;
 
-        if (rest.data[0] < LINK_STATUS || rest.data[0] > LINK_DELAY) {
+        if (rest.data[0] < LINK_STATUS || rest.data[0] > LINK_CONFIRM) {
             refused(g, node, rest);
             break;
         }

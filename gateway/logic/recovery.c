@@ -86,12 +86,18 @@ static void answer_without_repeating(struct caller *c)
         c->gateway->stats.n_recovered++;
         slots_count_large(c->gateway, buffer_size(&reply));
         queue_note_reply(c);
-        (call->role == CALL_EXEC ? locals_answer
-                                 : answer_first)(c, buffer_bytes(&reply));
+        if (call->role == CALL_EXEC) {
+            locals_answer(c, buffer_bytes(&reply));
+        } else { /* a read is logged as a transaction */
+            answer_first(c, call->is_write || buffer_data(&reply)[0] != '*'
+                                ? buffer_bytes(&reply)
+                                : resp_elements(buffer_bytes(&reply)));
+        }
         buffer_close(&reply);
-    } else if (call->role == CALL_MULTI || call->role == CALL_QUEUED) {
+    } else if (call->role == CALL_MULTI || call->role == CALL_QUEUED ||
+               call->sets_caching) {
         answer_first(
-            c, bytes_of(call->role == CALL_MULTI ? "+OK\r\n" : "+QUEUED\r\n"));
+            c, bytes_of(call->role == CALL_QUEUED ? "+QUEUED\r\n" : "+OK\r\n"));
     } else if (is_lost(c->gateway, call)) {
         returns_count_unknown(c);
         /* A blocked client gains nothing from an error, so it waits on. No call
@@ -101,7 +107,9 @@ static void answer_without_repeating(struct caller *c)
         }
     } else {
         queue_set_state(c, call, CALL_WAITING);
-        fail_first(c, "a node refused the write, and its error was lost");
+        fail_first(c, call->is_write
+                          ? "a node refused the write, and its error was lost"
+                          : "the reply was lost, and a later write has run");
     }
 }
 
@@ -116,7 +124,7 @@ void recovery_resolve(struct caller *c)
     (void)fold_undo(c);
     LIST_FOR_EACH (struct call, call, &c->queue.calls, link) {
         n++;
-        if (call->queued.state == CALL_IN_DOUBT &&
+        if (call->queued.state == CALL_IN_DOUBT && call->is_write &&
             (has_stored_reply(call) || is_lost(c->gateway, call))) {
             n_to_answer = n;
         }

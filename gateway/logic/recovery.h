@@ -1,8 +1,8 @@
 /* Answers the calls that no node answers: from their stored replies after a
  * failover, or with an error when they have waited too long.
  *
- * By the invariant of dispatch.h, the calls through the last stored reply must
- * not be repeated, and all later calls have had no effect. */
+ * By the invariant of dispatch.h, the calls through the last write with a
+ * stored reply must not be repeated, and all later calls have had no effect. */
 #ifndef GATEWAY_LOGIC_RECOVERY_H
 #define GATEWAY_LOGIC_RECOVERY_H
 

@@ -35,11 +35,6 @@ struct eval_call {
     struct bytes denied;      /* the key or channel that was not allowed */
 };
 
-/* Whether a write that has run may wake a blocked client. Its request is then
- * the last of its batch. The callback must not use the store. */
-typedef bool eval_wakes_cb(void *ctx, unsigned db, const struct command *c,
-                           uint32_t argc, const struct bytes *argv);
-
 struct eval_host {
     void *ctx;
     /* As in struct script_host. */
@@ -57,8 +52,6 @@ struct eval_host {
     bool (*track)(void *ctx, const struct proposal *request, struct bytes key);
     /* Start the time limit again, for the next script of a batch. */
     void (*restart)(void *ctx);
-    eval_wakes_cb *wakes; /* may be NULL */
-    void *wakes_ctx;
     struct oom_memory memory; /* the use of memory before the request */
     /* The memory limit of Lua values; 0 selects 128 MiB. */
     uint64_t lua_bytes_max;

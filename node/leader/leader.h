@@ -62,11 +62,6 @@ struct leader_events {
     /* For CLIENT TRACKING: a script from a client of this node has read a key
      * that it has not declared. */
     void (*track)(void *ctx, uint64_t request_id, struct bytes key);
-    /* Whether a write may wake a blocked client. */
-    eval_wakes_cb *wakes;
-    /* A trial has replaced a write of this node by `result`, an encoded
-     * proposal. Writes that the callback proposes can join that trial. */
-    void (*recorded)(void *ctx, uint64_t request_id, struct bytes result);
     struct laps *laps; /* retained; NULL exactly if `tried` is */
 };
 

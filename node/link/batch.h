@@ -3,9 +3,9 @@
  * A gateway sends its batch as LINK_BATCH. The requests also share the reply
  * that the cluster stores for a failover (node/command/stamp.h), which includes
  * the results of their reads. The batch ends before the first request that
- * would fail a check, has a large reply, or cannot be grouped (group.h). It
- * ends after a request that may wake a blocked client, or once it has much
- * work. The reply is one of these:
+ * would fail a check, has a large reply, or cannot be grouped (group.h), and
+ * once it has much work. The node then declines it, unless the rest would need
+ * more rounds singly. The reply is one of these:
  * - An array with one element for each command that has run, possibly none.
  * MULTI and EXEC have +OK, and the commands between them their results. If a
  * transaction with a script fails, its -EXECABORT is the element of its MULTI,

@@ -28,8 +28,7 @@ static bool is_same_pop(const struct request *last, const struct command *c,
 }
 
 /* Whether a write is short, reaches no limit but those of memory and disk, and
- * wakes no blocked client. Alone, a write that adds no data may need no entry.
- */
+ * waits for no pop. Alone, a write that adds no data may need no entry. */
 static bool is_plain_write(struct session *session, const struct command *c,
                            uint32_t argc, const struct bytes *argv)
 {
@@ -42,7 +41,7 @@ static bool is_plain_write(struct session *session, const struct command *c,
     outline_add(&outline, c, argc, argv, size);
     return outline_is_plain(&outline) &&
            scan_work_predict(session->core, c, argc, argv, session->db) == 0 &&
-           !blocked_may_wake(session->core, session->db, c, argc, argv);
+           !blocked_meets_waiters(session, session->db, c, argc, argv);
 }
 
 /* In a batch, PUBLISH does not wait for the reports of other nodes. It counts
@@ -54,8 +53,15 @@ static bool counts_all_receivers(struct core *s)
             s->clients->channels.n_listeners == 0);
 }
 
-/* Whether the command needs only its log entry. Every node would run LCS, whose
- * cost is not estimated. */
+/* Every node would run LCS, whose cost is not estimated. */
+bool group_may_log(const struct command *c, uint32_t argc,
+                   const struct bytes *argv)
+{
+    return transaction_may_batch(c) && c->code != COMMAND_CODE_LCS &&
+           (command_called_flags(c, argc, argv) & COMMAND_AFTER_EXEC) == 0;
+}
+
+/* Whether the command needs only the log entry of its batch. */
 static bool runs_in_entry(struct session *session, bool is_in_multi,
                           const struct command *c, uint32_t argc,
                           const struct bytes *argv)
@@ -65,8 +71,7 @@ static bool runs_in_entry(struct session *session, bool is_in_multi,
     if (c->code == (is_in_multi ? COMMAND_CODE_EXEC : COMMAND_CODE_MULTI)) {
         return true;
     }
-    return transaction_may_batch(c) && c->code != COMMAND_CODE_LCS &&
-           (command_called_flags(c, argc, argv) & COMMAND_AFTER_EXEC) == 0 &&
+    return group_may_log(c, argc, argv) &&
            ((c->flags & COMMAND_PUBLISHES) == 0 ||
             counts_all_receivers(session->core)) &&
            (rights == NULL || is_in_multi ||
@@ -124,7 +129,9 @@ bool group_admits(struct session *session, const struct group *g,
     case GROUP_RELAYED:
         return (g->n > 0 || may_relay(session)) &&
                (g->is_in_multi || batch_has_space(s, g->n)) &&
-               runs_in_entry(session, g->is_in_multi, c, argc, argv);
+               runs_in_entry(session, g->is_in_multi, c, argc, argv) &&
+               !(g->has_woken &&
+                 blocked_meets_waiters(session, g->db, c, argc, argv));
     }
     return false;
 }

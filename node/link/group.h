@@ -23,8 +23,11 @@ struct group {
     /* The last request of the session, which the command would join. A batch
      * that has no request yet has NULL. */
     const struct request *last;
-    uint32_t n;       /* of a batch: its commands so far */
-    bool is_in_multi; /* only with GROUP_RELAYED */
+    uint32_t n; /* of a batch: its commands so far */
+    /* Only with GROUP_RELAYED: */
+    bool is_in_multi;
+    bool has_woken; /* an earlier request of the batch may wake a client */
+    unsigned db;    /* of the command */
 };
 
 /* Whether the session's next command, which has passed the checks of
@@ -32,5 +35,9 @@ struct group {
 bool group_admits(struct session *session, const struct group *g,
                   const struct command *c, uint32_t argc,
                   const struct bytes *argv);
+/* Whether a command may run among others in a log entry, although its client
+ * has sent no MULTI. */
+bool group_may_log(const struct command *c, uint32_t argc,
+                   const struct bytes *argv);
 
 #endif

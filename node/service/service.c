@@ -196,8 +196,7 @@ int service_new(const struct service_options *options, const struct node_io *io,
                   &(struct leader_events){
                       &service->core, on_may_skip_log, on_unlogged, on_tried,
                       on_trial_listeners, on_caught, on_called, on_looked_up,
-                      on_track, blocked_may_wake, blocked_early_recorded,
-                      &service->core.timing.trial},
+                      on_track, &service->core.timing.trial},
                   local, local_ctx) != 0) {
         free(service);
         return ERR_NOMEM;

@@ -12,6 +12,7 @@
 #include "node/admin/script_kill.h"
 #include "node/admin/sentinel.h"
 #include "node/client/access/acl.h"
+#include "node/client/blocking/blocked_early.h"
 #include "node/client/commands/pubsub_counts.h"
 #include "node/client/client.h"
 #include "node/client/commands/connection.h"
@@ -23,6 +24,7 @@
 #include "node/link/direct_batch.h"
 #include "node/link/gateway_client.h"
 #include "node/link/group.h"
+#include "node/link/stored_read.h"
 #include "node/service/check.h"
 #include "node/session/advance.h"
 #include "node/session/calls.h"
@@ -82,7 +84,8 @@ static void submit_to_handler(struct session *session,
 
 static void submit_queued(struct session *session,
                           const struct command *command, bool write,
-                          uint32_t argc, const struct bytes *argv)
+                          bool meets_waiters, uint32_t argc,
+                          const struct bytes *argv)
 {
     struct core *s = session->core;
     bool returns_value = write && session_returns_value(command, argc, argv);
@@ -91,14 +94,14 @@ static void submit_queued(struct session *session,
     bool now = write && session->requests.unstarted == NULL &&
                s->replica != NULL && !s->stopping && forward_has_ids(s) &&
                intake_is_open(s) && !reply_turn_may_delay(s, command) &&
-               !wake_delays(session, true) &&
-               session_write_may_pass(session, returns_value);
+               !meets_waiters && session_write_may_pass(session, returns_value);
     struct request *r =
         request_new(session, command, write ? REQUEST_WRITE : REQUEST_READ,
                     NULL, argc, now ? NULL : argv);
     if (r == NULL) {
         return;
     }
+    request_set_meets_waiters(r, meets_waiters);
     if (now) {
         uint64_t size = 0;
         bool started;
@@ -130,7 +133,7 @@ static bool submit_quick_read(struct session *session,
     struct core *s = session->core;
     struct request *last = session_last(session);
 
-    if (s->replica == NULL || s->stopping || wake_delays(session, false)) {
+    if (s->replica == NULL || s->stopping) {
         return false;
     }
     if (last == NULL) {
@@ -149,13 +152,23 @@ static void submit_plain(struct session *session, const struct command *command,
     struct core *s = session->core;
     bool write = command_call_writes(command, argc, argv) ||
                  core_must_log(s, command->flags);
+    bool meets_waiters;
+    struct request *r;
 
-    if (!write && submit_quick_read(session, command, argc, argv)) {
-        s->stats.n_reads++;
-    } else if (write && direct_batch_join(session, command, argc, argv)) {
+    if (write && direct_batch_join(session, command, argc, argv)) {
         s->stats.n_writes++;
+        return;
+    }
+    meets_waiters =
+        blocked_delays_next(session, session->db, command, argc, argv);
+    if (!write && session->relay != NULL &&
+        (r = stored_read_submit(session, command, argc, argv)) != NULL) {
+        request_set_meets_waiters(r, meets_waiters);
+    } else if (!write && !meets_waiters &&
+               submit_quick_read(session, command, argc, argv)) {
+        s->stats.n_reads++;
     } else {
-        submit_queued(session, command, write, argc, argv);
+        submit_queued(session, command, write, meets_waiters, argc, argv);
     }
 }
 
@@ -194,6 +207,8 @@ static void submit_for_trial(struct session *session,
                              const struct bytes *argv)
 {
     bool may_wait = blocked_may_wait(command, argc, argv);
+    bool meets_waiters = !may_wait && blocked_delays_next(session, session->db,
+                                                          command, argc, argv);
     struct proposal_trial *trial = once_trial_new(session, once);
     struct request *r =
         trial != NULL
@@ -207,6 +222,7 @@ static void submit_for_trial(struct session *session,
     }
     once_add_command(trial, command, argc, argv);
     request_set_trial(r, trial);
+    request_set_meets_waiters(r, meets_waiters);
     (may_wait ? request_line_up : session_begin_later)(r);
 }
 

@@ -35,7 +35,7 @@ void session_begin_later(struct request *r)
 {
     struct core *s = r->core;
     request_time(r);
-    if (r->kind == REQUEST_READ) {
+    if (r->kind == REQUEST_READ || r->is_stored_read) {
         s->stats.n_reads++;
     } else {
         s->stats.n_writes++;

@@ -155,6 +155,28 @@ uint64_t session_command_cost(struct core *s, const struct command *command,
     return cost;
 }
 
+uint64_t session_logged_cost(struct core *s, const struct command *command,
+                             uint32_t argc, const struct bytes *argv,
+                             unsigned db)
+{
+    uint64_t cost = session_command_cost(s, command, argc, argv, db, 0);
+
+    if ((command->flags & COMMAND_READ) != 0 &&
+        (command->categories & CATEGORY_FAST) == 0 && command->first_key == 1) {
+        struct machine_estimate key = machine_estimate(s->machine, db, argv[1]);
+
+        cost += key.is_collection ? 0 : key.bytes;
+    }
+    return cost;
+}
+
+/* An unanswered write may give the read its value. */
+bool session_stores_read(const struct session *session, uint64_t cost)
+{
+    return session->relay != NULL && session->relay->stores_read &&
+           cost + session->requests.written_max <= SESSION_OUTPUT_BYTES;
+}
+
 uint64_t session_reply_cost(const struct request *r, uint32_t argc,
                             const struct bytes *argv)
 {

@@ -19,6 +19,14 @@ enum {
 uint64_t session_command_cost(struct core *s, const struct command *command,
                               uint32_t argc, const struct bytes *argv,
                               unsigned db, uint64_t written);
+/* The same for a command in a log entry. Every node runs such a read, so one
+ * that scans a large value, like BITCOUNT, counts too. */
+uint64_t session_logged_cost(struct core *s, const struct command *command,
+                             uint32_t argc, const struct bytes *argv,
+                             unsigned db);
+/* Whether the read that is being submitted, with this cost, is logged so that
+ * the cluster stores its reply (node/link/stored_read.h). */
+bool session_stores_read(const struct session *session, uint64_t cost);
 /* Whether the reply of a command may contain a value or key. */
 bool session_returns_value(const struct command *command, uint32_t argc,
                            const struct bytes *argv);

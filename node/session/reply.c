@@ -358,7 +358,8 @@ bool session_emit_first(struct session *session)
         return false;
     }
     if (r->kind == REQUEST_LATER && r->state == REQUEST_WAITING) {
-        if (s->replica == NULL || s->stopping || request_is_held(r)) {
+        if (s->replica == NULL || s->stopping || request_is_held(r) ||
+            wake_delays(r)) {
             return false;
         }
         if (r->arrived_ms != 0 && !r->timed) {

@@ -33,8 +33,9 @@ static const unsigned successors[] = {
     /* ASKED, RETRY: a key is due. READY: a later write confirms it again. */
     [REQUEST_READY] = TO(ASKED) | TO(OPERATING) | TO(RETRY) | TO(READY) |
                       TO(WRITING) | TO(BLOCKED) | TO(DONE),
-    /* Other than DONE: see request_repeat. */
-    [REQUEST_WRITING] = TO(ASKED) | TO(RETRY) | TO(READY) | TO(DONE),
+    /* Other than DONE: see request_repeat and request_read_instead. */
+    [REQUEST_WRITING] =
+        TO(DEFERRED) | TO(ASKED) | TO(RETRY) | TO(READY) | TO(DONE),
     [REQUEST_OPERATING] = TO(DONE),
     [REQUEST_BLOCKED] = TO(DONE),
     [REQUEST_DONE] = 0,
@@ -511,10 +512,11 @@ static void count_time(const struct request *r)
         (r->kind != REQUEST_LATER || r->command->code == COMMAND_CODE_EXEC) &&
         (r->handler == NULL || !r->handler->has_parts)) {
         calls_count(
-            s,
-            &(struct call_event){
-                .latency = r->kind == REQUEST_READ ? &s->read_us : &s->write_us,
-                .waited_us = number_excess(core_fine_us(s), r->started_us)});
+            s, &(struct call_event){
+                   .latency = r->kind == REQUEST_READ || r->is_stored_read
+                                  ? &s->read_us
+                                  : &s->write_us,
+                   .waited_us = number_excess(core_fine_us(s), r->started_us)});
     }
     if (r->has_run && !r->is_recorded) {
         request_took(r, r->run_us);

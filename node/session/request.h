@@ -99,6 +99,11 @@ struct request {
     bool must_split;  /* a batch: it is sent only as single writes */
     /* A blocking pop that may share the attempt of the request before it. */
     bool repeats_previous;
+    bool meets_waiters; /* it must follow the pops that its client has caused */
+    bool is_foreseen;   /* write: see wake_queued */
+    /* A read that is logged like a write, so that its reply is stored for a
+     * gateway (node/link/stored_read.h). */
+    bool is_stored_read;
     enum request_kind kind;
     enum request_state state;
     struct core *core;
@@ -267,6 +272,18 @@ static inline void request_set_repeats(struct request *r)
 {
     r->repeats_previous = true;
 }
+static inline void request_set_meets_waiters(struct request *r, bool meets)
+{
+    r->meets_waiters = meets;
+}
+static inline void request_set_foreseen(struct request *r)
+{
+    r->is_foreseen = true;
+}
+static inline void request_set_stored_read(struct request *r)
+{
+    r->is_stored_read = true;
+}
 static inline bool request_is_own(const struct request *r)
 {
     return r->handler != NULL && r->handler->answered != NULL;
@@ -386,6 +403,9 @@ void request_begin_write(struct request *r, uint64_t cost);
  * continue at handler.confirmed, after a read barrier. is_current: it needs
  * none, because this node has applied the entry that took its place. */
 void request_repeat(struct request *r, bool is_current);
+/* The leader has refused the stored read r, which has left the ring. Let it run
+ * as an ordinary read. */
+void request_read_instead(struct request *r);
 void request_begin_operation(struct request *r, struct operation *o);
 /* Let a REQUEST_LATER wait until its handler answers it. It has no time limit
  * and, unlike an operation, is not polled. */

@@ -141,6 +141,20 @@ void request_repeat(struct request *r, bool is_current)
     }
 }
 
+void request_read_instead(struct request *r)
+{
+    struct request_queue *q = &r->session->requests;
+
+    assert(r->is_stored_read && r->state == REQUEST_WRITING);
+    reply_turn_end(r);
+    q->n_writes--;
+    r->kind = REQUEST_READ;
+    r->is_stored_read = false;
+    r->handler = r->handler->read != NULL ? r->handler : NULL;
+    request_begin_read(r);
+    session_activate(r->session);
+}
+
 void request_await_newer_clock(struct request *r)
 {
     struct core *s = r->core;

@@ -1,13 +1,9 @@
-/* Lets a gateway's client that has pushed wait for the pops of the blocked
- * clients that it wakes; see wake.h. */
+/* Lets a client that has pushed wait for the pops of the blocked clients that
+ * it wakes; see wake.h. */
 #include "node/session/wake.h"
 
 #include "node/session/core.h"
-
-static void set(struct wake *w, enum wake_awaited awaited, uint64_t id)
-{
-    *w = (struct wake){awaited, id};
-}
+#include "util/number.h"
 
 void wake_await_round(struct session *session, uint32_t peers)
 {
@@ -15,7 +11,8 @@ void wake_await_round(struct session *session, uint32_t peers)
 
     x->peers |= peers;
     x->n_wanted = x->n_begun + 1;
-    set(&session->wake, WAKE_ROUND, x->n_wanted);
+    x->index = number_max(x->index, session->wake.index);
+    session->wake.round = x->n_wanted;
 }
 
 uint32_t wake_begin_round(struct core *s)
@@ -33,60 +30,65 @@ void wake_end_round(struct core *s)
     session_activate_stalled(s);
 }
 
-/* The pops of this node for the awaited push are queued. */
-static void await_pops(struct session *session)
+void wake_begin(const struct request *r, uint32_t peers, uint64_t key_hash)
 {
-    const struct forward *f = &session->core->forward;
+    struct wake *w = r->session != NULL ? &r->session->wake : NULL;
 
-    if (f->waking_id > session->wake.id) {
-        wake_await_round(session, 0);
-    } else {
-        set(&session->wake, WAKE_POPS, f->own_id);
+    if (w == NULL) {
+        return;
     }
-}
-
-void wake_begin(const struct request *r)
-{
-    if (r->session != NULL && r->session->relay != NULL) {
-        set(&r->session->wake, WAKE_PUSH, r->write_id);
+    if (!w->has_woken) {
+        w->has_woken = true;
+        w->waking_id = r->core->forward.waking_id;
     }
+    w->n_unforeseen++;
+    w->peers |= peers;
+    w->key_hash = key_hash;
 }
 
-bool wake_is_awaited(const struct request *r)
+void wake_queued(struct request *r)
 {
-    return r->session != NULL && r->session->wake.awaited == WAKE_PUSH &&
-           r->session->wake.id == r->write_id;
-}
-
-void wake_cancel(const struct request *r)
-{
-    set(&r->session->wake, WAKE_NONE, 0);
-}
-
-void wake_queued(const struct request *r)
-{
-    if (wake_is_awaited(r)) {
-        await_pops(r->session);
+    /* A write is proposed again after a failover. */
+    if (r->session != NULL && !r->is_foreseen) {
+        request_set_foreseen(r);
+        r->session->wake.n_unforeseen--;
         session_activate(r->session);
     }
 }
 
-bool wake_delays(struct session *session, bool is_write)
+void wake_answered(const struct request *r, uint64_t index)
 {
-    struct core *s = session->core;
+    if (r->session != NULL) {
+        r->session->wake.index = index;
+    }
+}
+
+bool wake_delays(const struct request *r)
+{
+    struct session *session = r->session;
+    struct core *s = r->core;
     struct wake *w = &session->wake;
 
-    /* advance_all serves the blocked clients before any session. */
-    if (w->awaited == WAKE_PUSH && forward_find(s, w->id) == NULL) {
-        await_pops(session);
+    if (!r->meets_waiters || !w->has_woken) {
+        return false;
     }
-    if (w->awaited == WAKE_ROUND ? s->wakes.n_ended < w->id
-                                 : w->awaited == WAKE_POPS && !is_write &&
-                                       forward_find(s, w->id) != NULL) {
+    if (w->round == 0) {
+        /* A pop such as BLMOVE may wake a further client. */
+        if (r->kind == REQUEST_WRITE && w->n_unforeseen == 0 &&
+            w->waking_id == s->forward.waking_id) {
+            return false;
+        }
+        if (session->requests.n_writes > 0) {
+            return true;
+        }
+        wake_await_round(session, w->peers);
+    }
+    if (s->wakes.n_ended < w->round) {
         session_await_store(s);
         session_set_stalled(session, true);
         core_arm_retry(s);
         return true;
     }
-    return w->awaited == WAKE_PUSH;
+    *w = (struct wake){0};
+    return false;
 }

@@ -189,7 +189,8 @@ class Batches(unittest.TestCase):
             until(lambda n=i + 1: int(self.node.info()['blocked_clients']) == n)
         before = int(self.node.info()['log_frames'])
         self.client.send(*(['LPUSH', 'jobs', i] for i in range(8)))
-        self.assertEqual([self.client.receive() for _ in workers], 8 * [1])
+        for n_pushed in range(1, 9):  # a reply may count jobs that workers are about to take
+            self.assertIn(self.client.receive(), range(1, n_pushed + 1))
         self.assertEqual([int(worker.receive()[1]) for worker in workers], [*range(8)])
         self.assertLess(int(self.node.info()['log_frames']) - before, 8)
 

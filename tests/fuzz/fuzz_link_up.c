@@ -16,7 +16,7 @@ static void check_output(struct session *session)
 
         assert(buffer_size(output) >= LINK_DOWN_BYTES);
         head = link_decode_down(buffer_data(output));
-        assert(head.kind >= LINK_STATUS && head.kind <= LINK_DELAY);
+        assert(head.kind >= LINK_STATUS && head.kind <= LINK_CONFIRM);
         assert(head.small <= buffer_size(output) - LINK_DOWN_BYTES);
         buffer_consume(output, LINK_DOWN_BYTES + head.small);
     }

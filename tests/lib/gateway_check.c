@@ -45,7 +45,8 @@ static void check_counts(const struct caller *c)
         assert(sum.unsent == NULL);
         sum.n_sent++;
         sum.n_sent_writes += call->is_write;
-        sum.n_holding += call->holds_writes;
+        sum.n_sent_stamps += call->stamp.sequence != 0;
+        sum.n_holding += call->holds_writes && !call_is_passed(call);
         sum.sent_bytes += call->size;
         n_nonblocking += !call->is_blocking;
     }
@@ -60,7 +61,8 @@ static void check_counts(const struct caller *c)
     assert(q->n_sent == sum.n_sent && q->sent_bytes == sum.sent_bytes);
     assert(q->n_sent_writes == sum.n_sent_writes &&
            q->n_holding == sum.n_holding);
-    assert(q->n_in_doubt == sum.n_in_doubt);
+    assert(q->n_in_doubt == sum.n_in_doubt &&
+           q->n_sent_stamps == sum.n_sent_stamps);
     assert(c->gather.n_nonblocking == n_nonblocking);
 }
 
@@ -79,9 +81,10 @@ static void check_order(const struct caller *c)
                    call->stamp.sequence > sequence);
             sequence = call->stamp.sequence;
         }
-        is_recoverable &= !call->holds_writes &&
-                          (call->is_write || call->role == CALL_MULTI ||
-                           call->role == CALL_QUEUED);
+        is_recoverable &= call_is_passed(call) ||
+                          (!call->holds_writes &&
+                           (call->is_write || call->role == CALL_MULTI ||
+                            call->role == CALL_QUEUED || call->sets_caching));
         assert(!call->is_blocking || call_after(call) == c->queue.unsent);
         assert(call->role != CALL_BATCH || c->queue.n_sent == 1);
     }
@@ -97,7 +100,8 @@ static uint64_t check_stamps(const struct caller *c)
         assert(buffer_size(&call->stamp.stored) == 0 ||
                call->queued.state == CALL_IN_DOUBT);
         if (call->stamp.sequence != 0) {
-            assert(call->is_write && call->queued.state != CALL_WAITING);
+            assert((call->is_write || call->may_be_passed) &&
+                   call->queued.state != CALL_WAITING);
             assert(s->calls[call->stamp.slot] == call &&
                    call->stamp.sequence <= s->last_sequence);
             assert(call->queued.state == CALL_SENT || c->queue.n_sent == 0);

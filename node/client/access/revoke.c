@@ -52,7 +52,7 @@ static bool may_continue(const struct request *r, const struct write *w,
     } else if (w == NULL) {
         allowed = request_is_login(r) || is_allowed(r, r->argc, r->argv, error);
     } else if (proposal_decode(w->payload, w->size, &p) == 0) {
-        /* The commands of a shared attempt are equal. */
+        /* A stored read has one command, and a shared attempt equal ones. */
         struct byte_reader commands = byte_reader(p.transaction.commands.data,
                                                   p.transaction.commands.size);
 

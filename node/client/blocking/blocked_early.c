@@ -6,7 +6,6 @@
 #include "node/client/blocking/blocked_serve.h"
 #include "node/client/client.h"
 #include "node/command/category.h"
-#include "node/session/advance.h"
 #include "util/ascii.h"
 #include "util/number.h"
 
@@ -23,11 +22,18 @@ struct scan {
     bool has_other_keys; /* it may also write other keys of waiters */
     bool wakes;          /* see blocked_may_wake */
     uint32_t peers;      /* the set of peers whose waiters it may wake */
-    bool is_pipelined;   /* it follows a request of the same gateway's client */
-    bool is_foreseen;    /* each waiter that it wakes has an early attempt */
+    uint64_t key_hash;   /* of the last key that it may fill for a waiter */
+    /* It follows a request of the same client, and no unforeseen write. */
+    bool is_pipelined;
+    bool is_foreseen; /* each waiter that it wakes has an early attempt */
 };
 
 /* ---- writes that may wake a waiter ---- */
+
+static uint64_t key_hash(unsigned db, struct bytes key)
+{
+    return waiter_hash(db, key, BLOCKING_LIST);
+}
 
 static bool has_idle_waiter(struct core *s, const struct list *queues)
 {
@@ -72,9 +78,13 @@ static void examine(void *ctx, const struct command *c, uint32_t argc,
             waiter_find_key(waiters_of(scan->core), (unsigned)db, *key);
         /* The first key of a move only loses elements. */
         bool fills = adds && (i > 0 || (c->flags & COMMAND_MOVES) == 0);
+        uint32_t peers = fills ? turn_peers(scan->core, (unsigned)db, key) : 0;
 
-        scan->peers |= fills ? turn_peers(scan->core, (unsigned)db, key) : 0;
-        scan->wakes |= scan->peers != 0;
+        scan->peers |= peers;
+        scan->wakes |= peers != 0;
+        if (peers != 0 || (fills && k != NULL)) {
+            scan->key_hash = key_hash((unsigned)db, *key);
+        }
         if (k == NULL) {
             continue;
         }
@@ -87,52 +97,82 @@ static void examine(void *ctx, const struct command *c, uint32_t argc,
     }
 }
 
-/* Examine a decoded request, or the effects that have replaced it. */
-static struct scan examine_all(struct core *s, const struct proposal *p)
+/* The kind of blocking pop for which a command adds elements; BLOCKING_READ:
+ * none. */
+static enum blocking_kind supplied_by(const struct command *c)
 {
-    struct scan scan = {.core = s, .db = p->db};
-    struct byte_reader list =
-        byte_reader(p->effects.list.data, p->effects.list.size);
-
-    if (p->kind != PROPOSAL_EFFECTS) {
-        proposal_visit(p, examine, &scan);
-    }
-    for (struct effect e; effects_next(&list, p->argv, &e);) {
-        if (e.kind == EFFECT_COMMAND) {
-            scan.db = e.db;
-            examine(&scan, e.command, e.argc, e.argv);
-        }
-    }
-    return scan;
+    return c->code == COMMAND_CODE_LPUSH || c->code == COMMAND_CODE_RPUSH
+               ? BLOCKING_LIST
+           : c->code == COMMAND_CODE_ZADD ? BLOCKING_ZSET
+           : c->code == COMMAND_CODE_XADD ? BLOCKING_GROUP
+                                          : BLOCKING_READ;
 }
 
-bool blocked_has_waiters(const struct core *s)
+static bool has_waiters(const struct core *s)
 {
     return waiters_of(s)->n > 0 || turn_peers(s, 0, NULL) != 0;
 }
 
-bool blocked_may_wake(void *core, unsigned db, const struct command *c,
+bool blocked_may_wake(struct core *core, unsigned db, const struct command *c,
                       uint32_t argc, const struct bytes *argv)
 {
     struct scan scan = {.core = core, .db = db};
 
-    if (blocked_has_waiters(core)) {
+    if (has_waiters(core)) {
         examine(&scan, c, argc, argv);
     }
     return scan.wakes;
+}
+
+static bool changes_db(const struct command *c, uint32_t argc)
+{
+    return c->code == COMMAND_CODE_MOVE ||
+           (c->code == COMMAND_CODE_COPY && argc > 4);
+}
+
+bool blocked_meets_waiters(const struct session *session, unsigned db,
+                           const struct command *c, uint32_t argc,
+                           const struct bytes *argv)
+{
+    struct core *s = session->core;
+    struct command_keys keys;
+
+    if ((!session->wake.has_woken && !has_waiters(s)) ||
+        (c->flags & (COMMAND_READ | COMMAND_WRITE)) == 0 ||
+        (c->flags & (COMMAND_TRIAL | COMMAND_PUBLISHES)) != 0 ||
+        supplied_by(c) != BLOCKING_READ) {
+        return false;
+    }
+    keys = command_effects(c, argc, argv).keys;
+    if (keys.n == 0 || keys.n > COMMAND_SHORT_KEYS_MAX || changes_db(c, argc)) {
+        return true; /* it uses keys that are not checked here, as FLUSHDB does
+                      */
+    }
+    for (uint32_t i = 0; i < keys.n; i++) {
+        const struct bytes *key = &argv[command_key_at(&keys, i)];
+
+        /* The waiter may have moved the element to a key whose waiter moves it
+         * back. */
+        if (waiter_find_key(waiters_of(s), db, *key) != NULL ||
+            turn_peers(s, db, key) != 0 ||
+            (session->wake.has_woken &&
+             session->wake.key_hash == key_hash(db, *key))) {
+            return true;
+        }
+    }
+    return false;
 }
 
 bool blocked_early_added(struct core *s, const struct write *w,
                          const struct proposal *p)
 {
     struct scan scan = {.core = s, .db = p->db};
-    /* No request of a gateway follows its batch closely, and a direct client
-     * never waits for pops. So wrongly assuming a wake-up costs little. */
+    /* Wrongly assuming a wake-up costs at most one round. */
     size_t bytes_max =
         p->transaction.is_batch ? SERVICE_SMALL_BYTES : EXAMINED_BYTES_MAX;
     struct proposal decoded;
 
-    if (!blocked_has_waiters(s)) {
+    if (!has_waiters(s)) {
         return false;
     }
     if (p->kind != PROPOSAL_TRANSACTION) {
@@ -140,46 +180,15 @@ bool blocked_early_added(struct core *s, const struct write *w,
     } else if (w->size > bytes_max ||
                proposal_decode(w->payload, w->size, &decoded) != 0) {
         scan.wakes = true;
+        scan.peers = turn_peers(s, 0, NULL);
     } else {
         proposal_visit(&decoded, examine, &scan);
         proposal_clear(&decoded);
     }
     if (scan.wakes) {
-        wake_begin(w->request);
+        wake_begin(w->request, scan.peers, scan.key_hash);
     }
     return scan.wakes;
-}
-
-void blocked_early_recorded(void *core, uint64_t id, struct bytes result)
-{
-    const struct write *w = forward_find(core, id);
-    struct proposal p;
-
-    if (w == NULL || !wake_is_awaited(w->request) ||
-        result.size > EXAMINED_BYTES_MAX ||
-        proposal_decode(result.data, result.size, &p) != 0) {
-        return;
-    }
-    if (!examine_all(core, &p).wakes) {
-        wake_cancel(w->request);
-        session_start_now(w->request->session);
-    }
-    proposal_clear(&p);
-}
-
-void blocked_early_applied(struct core *s, const struct proposal *p)
-{
-    const struct write *w = p != NULL && p->origin == s->self_id
-                                ? forward_find(s, p->request_id)
-                                : NULL;
-    uint32_t peers =
-        w != NULL && wake_is_awaited(w->request) ? examine_all(s, p).peers : 0;
-
-    if (peers != 0) {
-        /* Delay the client's next requests until the woken clients of these
-         * peers have their elements (round.h). */
-        wake_await_round(w->request->session, peers);
-    }
 }
 
 /* ---- early attempts ---- */
@@ -196,17 +205,6 @@ static bool may_be_early(const struct core *s, const struct blocked *b)
            (b->waiter->n_places == 1 ||
             !(is_pending(s, b->earlier_id) ||
               is_pending(s, s->clients->blocked.unforeseen_id)));
-}
-
-/* The kind of blocking pop for which a command adds elements; BLOCKING_READ:
- * none. */
-static enum blocking_kind supplied_by(const struct command *c)
-{
-    return c->code == COMMAND_CODE_LPUSH || c->code == COMMAND_CODE_RPUSH
-               ? BLOCKING_LIST
-           : c->code == COMMAND_CODE_ZADD ? BLOCKING_ZSET
-           : c->code == COMMAND_CODE_XADD ? BLOCKING_GROUP
-                                          : BLOCKING_READ;
 }
 
 /* Send the attempts for n elements. These are not stored yet, so the size of a
@@ -292,11 +290,11 @@ static void visit(void *ctx, const struct command *c, uint32_t argc,
 
 void blocked_early_proposed(struct core *s, const struct write *w)
 {
-    const struct request *r = w->request;
-    struct scan scan = {.core = s,
-                        .is_pipelined = r->session != NULL &&
-                                        r->session->relay != NULL &&
-                                        session_first(r->session) != r};
+    struct request *r = w->request;
+    struct scan scan = {
+        .core = s,
+        .is_pipelined = r->session != NULL && session_first(r->session) != r &&
+                        !is_pending(s, s->clients->blocked.unforeseen_id)};
     struct proposal p;
 
     if (!w->wakes && r->trial == NULL) {

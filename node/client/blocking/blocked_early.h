@@ -7,8 +7,7 @@
  *
  * Any push can fail, so early attempts keep the order of waiters by two rules:
  * - The attempts of a queue follow all the pushes that they count on. Only in
- * the pipeline of a gateway's client does each directly follow its own push
- * (node/session/wake.h).
+ *   a pipeline of foreseen pushes can one precede the next push.
  * - No attempt is early if another node has an older waiter.
  *
  * A waiter with several keys must take from the key that gets elements first.
@@ -24,22 +23,28 @@
 
 #include "node/session/core.h"
 
-/* Whether a client is blocked, here or on a peer. */
-bool blocked_has_waiters(const struct core *s);
 /* Whether a command may give elements to an idle waiter of any node. A script
- * may fill any key, so the leader calls this for each write while it runs the
- * script (leader_events.wakes). */
-bool blocked_may_wake(void *core, unsigned db, const struct command *c,
+ * may fill any key. */
+bool blocked_may_wake(struct core *core, unsigned db, const struct command *c,
                       uint32_t argc, const struct bytes *argv);
+/* Whether a command of the session must follow the pops that earlier requests
+ * of that session have caused: it is no push or script, and may use a key of a
+ * waiter. */
+bool blocked_meets_waiters(const struct session *session, unsigned db,
+                           const struct command *c, uint32_t argc,
+                           const struct bytes *argv);
+/* The same for the next request of the session. It is false at once unless an
+ * earlier request may wake a client. */
+static inline bool blocked_delays_next(const struct session *session,
+                                       unsigned db, const struct command *c,
+                                       uint32_t argc, const struct bytes *argv)
+{
+    return (session->wake.has_woken || session->requests.unstarted != NULL) &&
+           blocked_meets_waiters(session, db, c, argc, argv);
+}
 /* A forward_wakes_cb: whether the new write w may wake a waiter. */
 bool blocked_early_added(struct core *s, const struct write *w,
                          const struct proposal *p);
-/* leader_events.recorded: the leader has run a script, and `result` has its
- * writes. If they wake nobody, the next writes of their client begin at once,
- * and so share the commit. */
-void blocked_early_recorded(void *core, uint64_t id, struct bytes result);
-/* Let the client of an applied entry wait for the peers that it may wake. */
-void blocked_early_applied(struct core *s, const struct proposal *p);
 /* A forward_proposed_cb: send the early attempts for the write w. */
 void blocked_early_proposed(struct core *s, const struct write *w);
 

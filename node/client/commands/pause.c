@@ -32,10 +32,10 @@ static bool must_wait(const struct core *s, const struct command_queue *q,
 /* core_holds_cb. The request was accepted before the pause. */
 static bool holds_request(const struct request *r)
 {
-    bool waits =
-        r->command->code == COMMAND_CODE_EXEC
-            ? r->kind != REQUEST_READ || r->core->clients->pause.holds_reads
-            : must_wait(r->core, NULL, r->command, r->argc, r->argv);
+    bool waits = r->command->code == COMMAND_CODE_EXEC
+                     ? (r->kind != REQUEST_READ && !r->is_stored_read) ||
+                           r->core->clients->pause.holds_reads
+                     : must_wait(r->core, NULL, r->command, r->argc, r->argv);
 
     waits = waits && (r->handler == NULL || !r->handler->is_silent);
     client_of(r->session)->hold.is_held |= waits;

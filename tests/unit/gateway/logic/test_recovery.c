@@ -48,6 +48,71 @@ static void test_gateway_write_waits_for_a_certain_error(void **state)
     assert_int_equal(take_requests("DECR"), 1);
 }
 
+/* A client with a cache, and so without batches, has sent these requests. */
+static struct caller *open_passing(const char *requests)
+{
+    struct caller *c = open_client("CLIENT TRACKING ON\nSET a 1\n");
+
+    put(0, (struct link_head){.kind = LINK_OPTIONS, .flags = LINK_STORES_READS},
+        bytes_of(""));
+    put_status(0, LEADS, 1);
+    put_changed("+OK\r\n");
+    put_to(c, LINK_REPLY, "+OK\r\n");
+    put_changed("+OK\r\n");
+    put_to(c, LINK_REPLY, "+OK\r\n");
+    expect(c, "+OK\r\n+OK\r\n");
+    (void)take_requests("");
+    caller_input(c, bytes_of(requests));
+    gateway_check_flush(gateway);
+    return c;
+}
+
+/* Node 1 takes over. It has these replies, in the order of the stamps; NULL:
+ * none. */
+static void recover_stamps(const struct caller *c, const char *const *replies)
+{
+    put_status(1, LEADS, 2);
+    LIST_FOR_EACH (struct call, call, &c->queue.calls, link) {
+        if (call->stamp.sequence != 0 && *replies++ != NULL) {
+            put_stored(call->stamp.slot, call->stamp.sequence, replies[-1]);
+        }
+    }
+    put_changed("+OK\r\n");
+}
+
+static void test_gateway_read_before_a_write_gets_its_stored_reply(void **state)
+{
+    struct caller *c =
+        open_passing("GET n\nCLIENT CACHING NO\nMULTI\nTTL n\nEXEC\nINCR n\n");
+
+    (void)state;
+    assert_int_equal(take_requests("INCR"), 1);
+    recover_stamps(
+        c, (const char *[]){"*1\r\n$-1\r\n", "*1\r\n:-2\r\n", ":1\r\n"});
+    expect(c, "$-1\r\n+OK\r\n+OK\r\n+QUEUED\r\n*1\r\n:-2\r\n:1\r\n");
+}
+
+static void test_gateway_read_after_the_last_write_is_repeated(void **state)
+{
+    struct caller *c = open_passing("INCR n\nGET n\nINCR n\n");
+
+    (void)state;
+    recover_stamps(c, (const char *[]){":1\r\n", "*1\r\n$1\r\n1\r\n", NULL});
+    expect(c, ":1\r\n");
+    put_to(c, LINK_REPLY, "+OK\r\n"); /* CLIENT TRACKING is restored */
+    assert_int_equal(take_requests("GET"), 1);
+}
+
+static void test_gateway_read_never_sees_a_later_write(void **state)
+{
+    struct caller *c = open_passing("GET n\nINCR n\n");
+
+    (void)state;
+    recover_stamps(c, (const char *[]){NULL, ":1\r\n"});
+    expect(c, "-CLUSTERDOWN the reply was lost, and a later write has run; "
+              "retry\r\n:1\r\n");
+}
+
 /* Whether INCR is sent before the request in front of it is answered. */
 static bool is_pipelined(const char *request)
 {
@@ -162,6 +227,9 @@ int main(void)
         TEST(test_gateway_info_in_a_recovered_exec_is_repeated),
         TEST(test_gateway_config_set_in_a_recovered_exec_is_unknown),
         TEST(test_gateway_write_waits_for_a_certain_error),
+        TEST(test_gateway_read_before_a_write_gets_its_stored_reply),
+        TEST(test_gateway_read_after_the_last_write_is_repeated),
+        TEST(test_gateway_read_never_sees_a_later_write),
         TEST(test_gateway_write_follows_a_request_with_stored_reply),
         TEST(test_gateway_pipelined_once_is_recovered_or_repeated),
         TEST(test_gateway_changes_hold_reads_only_with_block),

@@ -38,6 +38,25 @@ static void check_transcript(struct node *n, bool resp3)
     transcript_close(&t);
 }
 
+/* These writes arrive at once. Each has its own client, so that none waits for
+ * the pops that another causes. */
+#define race(n, ...) race_all(n, (const char *const[]){__VA_ARGS__, NULL})
+static void race_all(struct node *n, const char *const *lines)
+{
+    struct client clients[3];
+    unsigned i = 0;
+
+    service_hold(n->service);
+    for (; lines[i] != NULL; i++) {
+        connect_client(n, &clients[i]);
+        submit(&clients[i], lines[i]);
+    }
+    service_release(n->service);
+    while (i > 0) {
+        hang_up(&clients[--i]);
+    }
+}
+
 static void test_blocked_replies_match_redis(void **state)
 {
     check_transcript(open_leader(state), false);
@@ -233,9 +252,9 @@ static void test_blocked_empty_attempt_keeps_the_place(void **state)
     connect_client(n, &c);
     block(n->a, "BLPOP l 0");
     block(n->b, "BLPOP l 0");
-    together(&c, "RPUSH l x", "DEL l");
+    race(n, "RPUSH l x", "DEL l");
     settle(n);
-    pipeline(&c, "RPUSH o x", "RENAME o l", "SET l x");
+    race(n, "RPUSH o x", "RENAME o l", "SET l x");
     settle(n); /* the attempt gets -WRONGTYPE */
     assert_int_equal(n->replica.n_entries, 7);
     pipeline(&c, "DEL l", "RPUSH l y");
@@ -245,12 +264,50 @@ static void test_blocked_empty_attempt_keeps_the_place(void **state)
     hang_up(&c);
 }
 
+/* The first requests begin at once, and the last one follows the pop. */
+static void test_blocked_pop_precedes_a_later_use_of_its_key(void **state)
+{
+    static const struct {
+        const char *push, *other, *use, *replies;
+    } cases[] = {{"RPUSH l x", "SET k v", "DEL l", ":1\r\n" OK ":0\r\n"},
+                 {"RPUSH l x", "RPUSH l y", "LLEN l", ":1\r\n:2\r\n:1\r\n"},
+                 {"RPUSH l x", "SET k v", "FLUSHDB", ":1\r\n" OK OK},
+                 {"RENAME o l", "SET k v", "LPOP l", OK OK NONE}};
+
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        struct node *n = open_leader(state);
+
+        run(n->b, "RPUSH o x", ":1\r\n");
+        block(n->a, "BLPOP l 0");
+        together(n->b, cases[i].push, cases[i].other, cases[i].use);
+        assert_true(n->replica.n_entries - n->replica.n_applied >= 2);
+        settle(n);
+        expect(n->a, POPPED("l", "x"));
+        expect(n->b, cases[i].replies);
+    }
+}
+
+static void test_blocked_circular_moves_precede_a_later_read(void **state)
+{
+    struct node *n = open_leader(state);
+    struct client c;
+
+    connect_client(n, &c);
+    block(n->a, "BRPOPLPUSH l m 0");
+    block(n->b, "BRPOPLPUSH m l 0");
+    submit(&c, "RPUSH l x");
+    apply(n, 2); /* the push and the first move */
+    expect(&c, ":1\r\n");
+    run(&c, "LLEN l", ":1\r\n");
+    hang_up(&c);
+}
+
 static void test_blocked_empty_attempt_checks_the_other_keys(void **state)
 {
     struct node *n = open_leader(state);
 
     block(n->a, "BLPOP k l 0");
-    together(n->b, "RPUSH k x", "RPUSH l y", "DEL k");
+    race(n, "RPUSH k x", "RPUSH l y", "DEL k");
     settle(n);
     expect(n->a, POPPED("l", "y"));
 }
@@ -652,7 +709,7 @@ static void test_blocked_timeout_waits_for_the_attempt(void **state)
     expect(n->a, POPPED("l", "x"));
 
     block(n->a, "BLMOVE l m LEFT LEFT 0.1");
-    together(n->b, "RPUSH l x", "DEL l");
+    race(n, "RPUSH l x", "DEL l");
     apply(n, 1);
     pass(n, 200);
     settle(n);
@@ -766,7 +823,7 @@ static void test_blocked_follower_applies_an_empty_attempt(void **state)
     struct node *n = open_follower(state);
 
     block(n->a, "BLPOP l 0");
-    pipeline(n->b, "RPUSH l x", "DEL l");
+    race(n, "RPUSH l x", "DEL l");
     apply_forwarded(n, 0, 5);
     answer(n, frame_id(n, 2), 5, 0, TIMED_OUT);
     assert_int_equal(n->replica.n_frames, 3); /* although l is here */
@@ -814,7 +871,7 @@ static void test_blocked_reader_sees_each_entry_of_a_commit(void **state)
     struct node *n = open_leader(state);
 
     block(n->a, "XREAD BLOCK 0 STREAMS s 0");
-    pipeline(n->b, "XADD s 1 f v", "DEL s");
+    race(n, "XADD s 1 f v", "DEL s");
     service_hold(n->service);
     apply(n, 2);
     service_release(n->service);
@@ -1016,6 +1073,8 @@ int main(void)
         TEST(test_blocked_other_changes_send_no_attempt),
         TEST(test_blocked_oldest_waiter_gets_the_only_attempt),
         TEST(test_blocked_empty_attempt_keeps_the_place),
+        TEST(test_blocked_pop_precedes_a_later_use_of_its_key),
+        TEST(test_blocked_circular_moves_precede_a_later_read),
         TEST(test_blocked_empty_attempt_checks_the_other_keys),
         TEST(test_blocked_attempt_on_another_key_ends_its_claim),
         TEST(test_blocked_readers_wait_for_their_own_ids),

@@ -410,12 +410,11 @@ static void propose_encoded(struct proposal p)
     block_unref(block);
 }
 
-/* leader_events.recorded */
-static void pass_time(void *ctx, uint64_t request_id, struct bytes result)
+/* leader_events.looked_up */
+static void pass_time(void *ctx, const struct command_env *env)
 {
     (void)ctx;
-    (void)request_id;
-    (void)result;
+    (void)env;
     s.now_ms += 4;
     s.clock_ms += 4;
 }
@@ -447,7 +446,7 @@ static void test_trial_ends_before_a_sweep_of_unstored_replies(void **state)
     harness_settle(&s);
     s.now_ms += session.expire_ms - 2 - s.clock_ms;
     s.clock_ms = session.expire_ms - 2;
-    s.leader->events.recorded = pass_time;
+    s.leader->events.looked_up = pass_time;
     p.kind = PROPOSAL_COMMAND;
     p.request_id++;
     p.needs_trial = true;

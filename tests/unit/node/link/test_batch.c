@@ -76,7 +76,6 @@ static void test_batch_is_not_formed_where_it_would_show(void **state)
     static const struct {
         const char *own, *other;
     } cases[] = {{"CLIENT REPLY OFF", "PING"},
-                 {"PING", "BLPOP l 0"},
                  {NULL, "PING"}}; /* near the memory limit */
 
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {

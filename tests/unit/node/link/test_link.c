@@ -450,7 +450,7 @@ static void test_link_golden_extended_frames_are_answered(void **state)
     put(n->a, (struct link_head){.kind = LINK_PING, .flags = 64}, "");
     put_kind(n, LINK_BATCH, ++last_sequence,
              "\"\\x02\\x00\\x02\\x00\\x01\\x00\" GET n INCR n SAVE");
-    expect_frame(n->a, LINK_REPLY, "*2\r\n$-1\r\n:1\r\n");
+    expect_frame(n->a, LINK_REPLY, "+DECLINED");
     put_kind(n, LINK_PIECE_UP, 0,
              "\"*2\\r\\n$26\\r\\n\\x00\\x01\\x03\\x00-client-\"");
     expect_frame(n->a, LINK_PIECE_TAKEN, "");
