@@ -18,11 +18,16 @@ enum {
 /* Replace the reply of a batch by one reply for each of its n commands. */
 static void split_reply(struct buffer *output, size_t from, unsigned n)
 {
+    struct bytes aborted = bytes_of("-" COMMAND_ERROR_ABORTED);
     struct bytes reply = bytes_after(buffer_bytes(output), from);
     bool is_error = reply.data[0] == '-';
     struct buffer copy = {0};
 
-    reply = is_error ? reply : resp_elements(reply);
+    reply = !is_error
+                ? resp_elements(reply)
+                : bytes_after(reply,
+                              bytes_starts(reply, aborted) ? aborted.size : 1);
+    buffer_append(&copy, "-", is_error);
     buffer_append(&copy, reply.data, reply.size);
     buffer_truncate(output, from);
     for (unsigned i = 0; i < (is_error ? n : 1); i++) {

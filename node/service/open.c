@@ -68,6 +68,7 @@ void session_end(struct session *session)
     session_end_input(session);
     blocked_end_session(session);
     changes_end_session(session);
+    pause_end_session(session);
 }
 
 void session_give_up(struct session *session)

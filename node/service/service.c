@@ -395,6 +395,7 @@ static void on_drained(void *ctx)
     struct core *s = ctx;
     core_set_drained(s);
     features_drained(s);
+    session_activate_all(s); /* CLIENT PAUSE closes those that it holds */
     operations_poll(s, true);
     advance_all(s);
 }

@@ -31,7 +31,7 @@ uint64_t intake_share(const struct core *s)
     enum { BATCHES_SHARE = 8 };
 
     return intake_is_open(s)
-               ? UINT64_MAX
+               ? machine_window(s->machine)
                : number_max(INTAKE_TURN_WRITES, machine_window(s->machine) /
                                                     BATCHES_SHARE /
                                                     (s->intake.n_queued + 1));

@@ -71,9 +71,9 @@ struct intake_session {
 
 /* Whether any write may begin without intake_delays. */
 bool intake_is_open(const struct core *s);
-/* How many commands a new batch may have. While writes wait, the waiting
- * sessions share an eighth of the window, so that large batches delay no single
- * write. */
+/* How many commands a new batch may have: at most a window. While writes wait,
+ * the waiting sessions share an eighth of the window, so that large batches
+ * delay no single write. */
 uint64_t intake_share(const struct core *s);
 /* Whether the write r, whose `work` is set, must wait. If so, its time limit
  * runs, and its session gets a turn later. */

@@ -352,14 +352,16 @@ bool session_emit_first(struct session *session)
     size_t from = buffer_size(&session->output);
     struct bytes reply;
     enum request_state state;
+    if (r->state == REQUEST_WAITING && request_is_held(r)) {
+        return false;
+    }
     if (makes_output(r) && !may_run_without_store(r) &&
         !session_has_space(session)) {
         session_time_waiting(r);
         return false;
     }
     if (r->kind == REQUEST_LATER && r->state == REQUEST_WAITING) {
-        if (s->replica == NULL || s->stopping || request_is_held(r) ||
-            wake_delays(r)) {
+        if (s->replica == NULL || s->stopping || wake_delays(r)) {
             return false;
         }
         if (r->arrived_ms != 0 && !r->timed) {

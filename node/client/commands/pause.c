@@ -39,6 +39,10 @@ static bool holds_request(const struct request *r)
 
     waits = waits && (r->handler == NULL || !r->handler->is_silent);
     client_of(r->session)->hold.is_held |= waits;
+    if (waits && session_first(r->session) == r &&
+        (r->session->input_ended || r->core->drained)) {
+        session_stop_requests(r->session);
+    }
     return waits;
 }
 
@@ -111,6 +115,15 @@ void pause_check(struct session *session, uint32_t argc,
         if (p->retry_ms == 0) {
             p->retry_ms = core_now_ms(s) + REPLICA_TICK_MS;
         }
+    }
+}
+
+void pause_end_session(struct session *session)
+{
+    struct request *r = session_first(session);
+
+    if (r != NULL && r->state == REQUEST_WAITING) {
+        (void)request_is_held(r);
     }
 }
 

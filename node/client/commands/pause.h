@@ -36,6 +36,8 @@ void pause_command(struct core *s, uint32_t argc, const struct bytes *argv);
  * end. The command has not been checked yet. */
 void pause_check(struct session *session, uint32_t argc,
                  const struct bytes *argv);
+/* The client has ended its input: drop its requests if they are held. */
+void pause_end_session(struct session *session);
 /* The number of sessions that are held. */
 uint64_t pause_count(const struct core *s);
 /* What the pause holds back, in the words of Valkey: none, write or all. */

@@ -29,6 +29,51 @@ static void test_pause_holds_writes_on_all_nodes(void **state)
     assert_true(admits(n->a, "DEL"));
 }
 
+/* Client a has sent this line behind a BLPOP, which ends during a pause. */
+static struct node *open_held(void **state, const char *line)
+{
+    struct node *n = open_leader(state);
+
+    pipeline(n->a, "BLPOP l 1", line);
+    settle(n);
+    run(n->b, "CLIENT PAUSE 60000 ALL", OK);
+    for (unsigned i = 0; i < 10; i++) {
+        pass(n, TIMEOUT_MS / 2);
+        settle(n);
+    }
+    expect(n->a, "*-1\r\n");
+    return n;
+}
+
+static void test_pause_holds_a_request_that_has_not_begun(void **state)
+{
+    static const char *const cases[][2] = {
+        {"INCR n", ":1"}, {"GET n", NONE}, {"INFO errorstats", "$"}};
+
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        struct node *n = open_held(state, cases[i][0]);
+
+        run(n->b, "CLIENT UNPAUSE", OK);
+        expect_prefix(n->a, cases[i][1]);
+    }
+}
+
+static void test_pause_held_request_ends_with_its_client_or_node(void **state)
+{
+    for (unsigned is_drained = 0; is_drained < 2; is_drained++) {
+        struct node *n = open_held(state, "INCR n");
+
+        if (is_drained) {
+            n->events.drained(n->events.ctx);
+        } else {
+            session_end(n->a->session);
+        }
+        assert_true(session_finished(n->a->session));
+        run(n->b, "CLIENT UNPAUSE", OK);
+        assert_int_equal(n->replica.n_entries, 0);
+    }
+}
+
 static void test_pause_longest_and_strictest_applies(void **state)
 {
     struct node *n = open_leader(state);
@@ -62,6 +107,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(test_pause_holds_writes_on_all_nodes),
+        TEST(test_pause_holds_a_request_that_has_not_begun),
+        TEST(test_pause_held_request_ends_with_its_client_or_node),
         TEST(test_pause_longest_and_strictest_applies),
         TEST(test_pause_replies_are_dropped_in_order),
     };
