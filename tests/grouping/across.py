@@ -60,8 +60,8 @@ def check_order(clients):
 def check_chain(clients):
     for i, gateway in enumerate(2 * clients.gateways):
         clients.block(gateway, f'BLMOVE list{i} list{i + 1} LEFT LEFT 0')
-    replies = clients.all[1].many([['RPUSH', 'list0', 'job'], ['LPOP', 'list6']])
-    expect(replies == [1, 'job'], f'a pipeline has passed the moves: {replies}')
+    replies = clients.all[1].many([['RPUSH', 'list0', 'job'], ['LLEN', 'list0'], ['LPOP', 'list6']])
+    expect(replies == [1, 0, 'job'], f'a pipeline has passed the moves: {replies}')
 
 
 def check_subscribers(clients):
@@ -84,16 +84,14 @@ def check_cache(clients):
 
 
 def check_idle_waiters(clients, leader):
-    """Scripts that wake nobody share an entry, and need none if they change nothing.
-    On the leader they only share a sync, which check_idle_waiter of grouping.py counts."""
+    """Scripts need no entry if they change nothing, also while clients wait for their key.
+    check_idle_waiter of grouping.py counts the syncs of the others."""
     workers = [clients.block(gateway, 'BLPOP idle 0') for gateway in clients.gateways]
     client, before = clients.all[0], int(leader.info()['raft_commit_index'])
-    client.many(50 * [['EVAL', CALL, 1, 'idle', 'INCR', 'n']])
     for _ in range(25):
         client.call('EVAL', CALL, 1, 'idle', 'LPOP', 'idle')
     n_entries = int(leader.info()['raft_commit_index']) - before
-    leads = uses(clients.gateways[0], leader)
-    expect(n_entries < 25 + 50 * leads, f'75 scripts took {n_entries} entries')
+    expect(n_entries < 25, f'25 scripts took {n_entries} entries')
     for worker in workers:
         expect(client.call('CLIENT', 'UNBLOCK', worker.id) == 1, 'the worker was not found')
         expect(worker.receive() is None, 'the worker has got a job')

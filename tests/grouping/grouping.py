@@ -6,10 +6,12 @@ compares replies, jobs of waiting workers, messages, invalidations, data, INFO a
 With --direct, the pipelines go to the nodes instead.
 
 Each seed also has a dialog, in which clients take turns to change and use rights, settings of
-connections and subscriptions. It must have the same replies in the three ways."""
+connections and subscriptions. It must have the same replies in the three ways.
+In the bursts of a seed, pushes and scripts may pass the pops of workers (bursts.py)."""
 import argparse
 import collections
 import contextlib
+import functools
 import itertools
 import os
 import random
@@ -19,15 +21,18 @@ import time
 from pathlib import Path
 
 import across
+import bursts
 import dialogs
 from programs import CALL, LARGE, TEAMS, generate
 from redis_data import Redis
 from testbed import ZONE_S, Cluster, Gateway, Refusal, expect, until
-from ways import ALL_RIGHTS, LOGIN, AtFollower, Client, Direct, Grouped, Singly, find_leader
+from ways import ALL_RIGHTS, LOGIN, AtFollower, Client, Grouped, Singly, find_leader
 
-# What needed_invalidations, beside_redis and with_all_receivers allow.
+# What bursts.py, needed_invalidations, beside_redis and with_all_receivers allow.
 # The manual has the same sentences.
 ALLOWED = [
+    'A push or script need not wait for [the pops that earlier pushes cause]'
+    '(../DIFFERENCES.md#blocking-commands).',
     'The error after `SCRIPT KILL` has another text.',
     'For a waiting `XREAD` or `XREADGROUP`, `keyspace_hits` counts only the stream that '
     'returns entries.',
@@ -253,13 +258,18 @@ class Test:
                     if (node is not self.leader) == self.is_at_follower(seed))
 
     @contextlib.contextmanager
+    def named_user(self):
+        self.leader.call(*ALL_RIGHTS)
+        yield
+        self.leader.call('ACL', 'DELUSER', LOGIN[1])  # a dialog lists the users
+
+    @contextlib.contextmanager
     def direct_way(self, seed):
         node, login = self.direct_node(seed), LOGIN * (seed // 2 % 2)
-        self.leader.call(*ALL_RIGHTS)
-        with (AtFollower(node.port, node, self.leader, login=login) if self.is_at_follower(seed)
-              else Direct(node.port, node, login=login)) as way:
+        with self.named_user(), (AtFollower(node.port, node, self.leader, login=login)
+                                 if self.is_at_follower(seed)
+                                 else Grouped(node.port, node, login=login)) as way:
             yield way
-        self.leader.call('ACL', 'DELUSER', LOGIN[1])  # a dialog lists the users
 
     def check_program(self, seed):
         """Return whether the program of this seed has shown no difference."""
@@ -287,6 +297,31 @@ class Test:
                 if found:
                     print('\n  '.join([f'seed {seed}: {round_}', *found]).replace(LARGE, '...'))
                     return False
+        return True
+
+    def check_bursts(self, seed):
+        """Return whether each burst of this seed has a history that the manual allows."""
+        def count_moves():
+            return sum(gateway.metric('failovers_total') for gateway in self.gateways)
+
+        dice, login = random.Random(seed), LOGIN * (seed // 2 % 2)
+        entrances = [self.direct_node(seed)] if self.is_direct else self.gateways or [self.gateway]
+        for burst in bursts.generate(seed):
+            real = bursts.run(burst, lambda: self.redis.port, [self.redis])
+            expect(bursts.is_possible(burst, real, may_ask_later=False),
+                   f'the model is wrong: {burst}, {real}')
+            n_moves = count_moves()
+            with self.named_user():
+                seen = bursts.run(burst, lambda: dice.choice(entrances).port, self.cluster.nodes,
+                                  login)
+            if self.may_move and count_moves() != n_moves:
+                continue  # a move can reorder waiters
+            is_possible = functools.partial(bursts.is_possible, burst, seen,
+                                            has_one_node=not self.gateways)
+            if not is_possible() or bursts.lacks_invalidation(burst, seen):
+                print(f'seed {seed}: {burst}\n  is impossible: {seen}'.replace(LARGE, '...'))
+                return False
+            self.done.update(bursts=1, late_pops=int(not is_possible(may_ask_later=False)))
         return True
 
     def check_dialog(self, seed):
@@ -364,7 +399,7 @@ def main():
         end, done = time.monotonic() + args.seconds, test.done
         while done['seeds'] < args.runs or (time.monotonic() < end and not done['failed']):
             seed = args.seed + done['seeds']
-            results = test.check_program(seed), test.check_dialog(seed)
+            results = test.check_program(seed), test.check_bursts(seed), test.check_dialog(seed)
             done.update(failed=int(not all(results)), seeds=1)
             if done['seeds'] % 200 == 0:
                 print(dict(done), flush=True)
@@ -381,7 +416,7 @@ def main():
         if args.mode not in ('across', 'direct'):
             test.check_watch('follower')
     needed = [*FAR_PATHS] * (args.mode in FAR_MODES) + ['failovers'] * test.failovers
-    needed += ['batches'] * (not test.is_direct)
+    needed += ['late_pops'] + ['batches'] * (not test.is_direct)
     if done['seeds'] >= parser.get_default('runs') and not test.may_move:
         needed += 'jobs', 'kills'
     missing = [name for name in needed if not done[name]]

@@ -325,7 +325,10 @@ class Window(Routes):
                 with frozen(route.entrance):
                     for client in clients:
                         client.send(*self.N_WRITES * [self.WRITE])
-                    single.send(self.WRITE)
+                    # A gateway sends the write after that reply, and so after the writes of
+                    # batches that the node has declined.
+                    single.send(['ROLE'], self.WRITE)
+                single.receive()
                 place = single.receive()
             replies = [[client.receive() for _ in range(self.N_WRITES)] for client in clients]
             n_all = self.N_CLIENTS * self.N_WRITES

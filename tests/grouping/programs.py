@@ -1,7 +1,11 @@
 """Random programs for grouping.py.
 
 A program is a list of rounds. In a round, each of two teams lets its workers wait, fills its cache,
-and sends one pipeline. The teams use different keys, so the result is the same in any order."""
+and sends one pipeline. The teams use different keys, so the result is the same in any order.
+
+A worker's pop may come late, unless a command for its key follows the push. So each push for which
+a worker may wait is followed by such a command, and the result is certain. bursts.py has the other
+pipelines."""
 import dataclasses
 import random
 
@@ -31,6 +35,9 @@ WAITS = ['BRPOP L 0', 'BLPOP L L 0', 'BRPOP L L 0', 'BRPOP L L 0', 'BLMOVE L D L
          'BLMPOP 0 2 L L LEFT COUNT 2', 'BZPOPMIN Z 0', 'XREAD BLOCK 0 STREAMS X $',
          'XREADGROUP GROUP g c COUNT 1 BLOCK 0 STREAMS X >']
 CHAIN = ['BLMOVE L C LEFT RIGHT 0', 'BRPOPLPUSH L C 0', 'BLMOVE C D LEFT RIGHT 0', 'BLPOP C 0']
+# For each kind of key, commands that must wait for the pops. They wake nobody.
+FOLLOWERS = {'L': ['LLEN', 'LPOP', 'DEL', 'LRANGE 0 -1', 'LTRIM 0 0', 'EXPIRE 100000', 'LREM 0 no'],
+             'Z': ['ZCARD', 'ZPOPMAX', 'DEL', 'TYPE'], 'X': ['XLEN', 'XDEL 0-1', 'PERSIST']}
 KEYS = {'L': ['urgent', 'bulk'], 'S': ['s1', 's2'], 'K': ['urgent', 'bulk', 's1', 's2'],
         'C': ['chain'], 'D': ['done'], 'Z': ['z'], 'X': ['x'], 'H': ['h']}
 
@@ -105,6 +112,27 @@ class Team:
                 commands.append(self.call(forms, share))
         return commands
 
+    def follow(self, keys):
+        """Return requests that wait for the pops from these keys."""
+        kind = next(kind for kind in FOLLOWERS if keys[0].split(':')[1] in KEYS[kind])
+        name, *rest = self.dice.choice(FOLLOWERS[kind]).split()
+        command = [name, *keys, *rest] if len(keys) == 1 else ['EXISTS', *keys]
+        return [['MULTI'], command, ['EXEC']] if self.dice.random() < 0.15 else [command]
+
+    def with_followers(self, commands, waits):
+        awaited = {word for wait in waits for word in wait if word.startswith(self.name)}
+        awaited -= {f'{self.name}:done'}
+        names, filled, is_in_multi = {form.split()[0] for form in PUSHES}, set(), False
+        for command in commands:
+            yield command
+            is_in_multi = command == ['MULTI'] or (
+                is_in_multi and command not in (['EXEC'], ['DISCARD']))
+            if names.intersection(command):
+                filled |= awaited.intersection(command)
+            if filled and not is_in_multi:
+                yield from self.follow(sorted(filled))
+                filled.clear()
+
     def part(self, has_waits):
         forms = self.dice.choice([WAITS, WAITS, CHAIN])
         waits = [self.command(forms) for _ in range(has_waits * self.dice.randint(1, N_WORKERS))]
@@ -113,7 +141,8 @@ class Team:
                   self.command(['XGROUP CREATECONSUMER X g c'])]
         cached = [self.call(READS, 0.3) for _ in range(self.dice.randint(0, 3))]
         sender = self.dice.choice(3 * ['resp2', 'resp3'] + ['cache'])
-        return Part(before * has_waits, waits, cached, sender, self.pipeline())
+        return Part(before * has_waits, waits, cached, sender,
+                    [*self.with_followers(self.pipeline(), waits)])
 
 
 def generate(seed):

@@ -225,15 +225,7 @@ class Grouped(Singly):
         return replies
 
 
-class Direct(Grouped):
-    """Sends all pipelines at once to a node. There a request does not wait for the pops that a push
-    before it has caused, so the requests go singly while workers wait."""
-
-    def send(self, pipelines):
-        return (Singly if self.waiting else Grouped).send(self, pipelines)
-
-
-class AtFollower(Direct):
+class AtFollower(Grouped):
     """The leader runs scripts and some other writes for its followers, and counts what they do.
     So the statistics are the sums of both nodes."""
 
