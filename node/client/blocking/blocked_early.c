@@ -124,43 +124,43 @@ bool blocked_may_wake(struct core *core, unsigned db, const struct command *c,
     return scan.wakes;
 }
 
-static bool changes_db(const struct command *c, uint32_t argc)
+static bool is_awaited(const struct session *session, unsigned db,
+                       const struct bytes *key)
 {
-    return c->code == COMMAND_CODE_MOVE ||
-           (c->code == COMMAND_CODE_COPY && argc > 4);
+    /* The waiter may have moved the element to a key whose waiter moves it
+     * back. */
+    return waiter_find_key(waiters_of(session->core), db, *key) != NULL ||
+           turn_peers(session->core, db, key) != 0 ||
+           (session->wake.has_woken &&
+            session->wake.key_hash == key_hash(db, *key));
 }
 
 bool blocked_meets_waiters(const struct session *session, unsigned db,
                            const struct command *c, uint32_t argc,
                            const struct bytes *argv)
 {
-    struct core *s = session->core;
     struct command_keys keys;
 
-    if ((!session->wake.has_woken && !has_waiters(s)) ||
+    if ((!session->wake.has_woken && !has_waiters(session->core)) ||
         (c->flags & (COMMAND_READ | COMMAND_WRITE)) == 0 ||
         (c->flags & (COMMAND_TRIAL | COMMAND_PUBLISHES)) != 0 ||
         supplied_by(c) != BLOCKING_READ) {
         return false;
     }
     keys = command_effects(c, argc, argv).keys;
-    if (keys.n == 0 || keys.n > COMMAND_SHORT_KEYS_MAX || changes_db(c, argc)) {
-        return true; /* it uses keys that are not checked here, as FLUSHDB does
-                      */
+    /* These use keys that are not checked here, as FLUSHDB does. */
+    if (keys.n == 0 || keys.n > COMMAND_SHORT_KEYS_MAX ||
+        (c->code == COMMAND_CODE_COPY && argc > 4)) {
+        return true;
     }
     for (uint32_t i = 0; i < keys.n; i++) {
-        const struct bytes *key = &argv[command_key_at(&keys, i)];
-
-        /* The waiter may have moved the element to a key whose waiter moves it
-         * back. */
-        if (waiter_find_key(waiters_of(s), db, *key) != NULL ||
-            turn_peers(s, db, key) != 0 ||
-            (session->wake.has_woken &&
-             session->wake.key_hash == key_hash(db, *key))) {
+        if (is_awaited(session, db, &argv[command_key_at(&keys, i)])) {
             return true;
         }
     }
-    return false;
+    return c->code == COMMAND_CODE_MOVE &&
+           command_parse_db(argv[2], &db, NULL) &&
+           is_awaited(session, db, &argv[1]);
 }
 
 bool blocked_early_added(struct core *s, const struct write *w,
