@@ -148,6 +148,10 @@ static bool may_get_error(const struct sim_user *u,
                (step->was_refused ||
                 (is_exec(step) && g->aborted_us >= u->steps[0].sent.us));
     }
+    if (has_text(reply, "a later write has run")) {
+        /* The leader has refused to store the reply of a read. */
+        return g->sim->faults.n_refusing > 0 && had_outage(u, &step->sent);
+    }
     if (has_text(reply, "session")) {
         COVER(gateway_session_lost);
         return g->may_lose_session && had_outage(u, &step->sent) &&

@@ -75,6 +75,18 @@ static void test_stored_read_on_a_full_disk_succeeds(void **state)
     assert_int_equal(stats_of(n).pending_bytes, 0);
 }
 
+static void test_stored_read_above_a_limit_of_entries_succeeds(void **state)
+{
+    struct node *n = open_link(open_follower(state));
+
+    put_passed(n, 0, "GET k");
+    put_write(n, 1, "SET k 1");
+    answer(n, frame_id(n, 1), 5, 0, "-" COMMAND_ERROR_ABORTED "ERR long\r\n");
+    apply_forwarded(n, 2, 5);
+    expect_frame(n->a, LINK_REPLY, NONE);
+    expect_frame(n->a, LINK_REPLY, OK);
+}
+
 static void test_stored_read_that_is_not_logged_delays_writes(void **state)
 {
     static const struct {
@@ -123,6 +135,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(test_stored_read_has_the_reply_that_is_stored),
         TEST(test_stored_read_on_a_full_disk_succeeds),
+        TEST(test_stored_read_above_a_limit_of_entries_succeeds),
         TEST(test_stored_read_that_is_not_logged_delays_writes),
         TEST(test_stored_read_ends_with_its_right),
     };
