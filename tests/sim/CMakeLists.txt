@@ -26,7 +26,7 @@ add_library(sim STATIC sim.c sim_node.c sim_node_io.c sim_node_pause.c sim_net.c
             sim_gateway.c sim_cache.c sim_wire.c sim_user.c sim_user_plan.c
             sim_user_check.c sim_refusal.c sim_time.c sim_path.c sim_sick.c
             sim_witness.c sim_leadership.c sim_damage.c sim_liveness.c
-            sim_guest.c sim_overload.c)
+            sim_guest.c sim_overload.c sim_shortcut.c)
 # sim_disk after the layers and before util: it implements util/file.h.
 target_link_libraries(sim PUBLIC bench_check cli_backup gateway_check node_daemon
                       cost_check store_check sim_disk)
@@ -35,12 +35,16 @@ foreach(name getrandom getentropy inspect_is_dir)
   target_link_options(sim PUBLIC
                       LINKER:--wrap=${name},--defsym=__wrap_${name}=sim_${name})
 endforeach()
-# sim_overload.c, sim_refusal.c, sim_time.c and sim_ttl.c observe these.
+# sim_overload.c, sim_refusal.c, sim_shortcut.c, sim_time.c and sim_ttl.c observe these.
 foreach(name cluster_time_now cluster_time_received replica_stage writes_set_time
         leader_propose writes_tried oom_refuses command_lrem machine_estimate
-        scan_work_applied)
+        scan_work_applied stored_read_submit request_read_instead recovery_resolve
+        attachment_confirm forward_split)
   target_link_options(sim PUBLIC LINKER:--wrap=${name})
 endforeach()
+# Nothing else names a function of sim_shortcut.c.
+target_link_options(sim PUBLIC LINKER:--undefined=__wrap_forward_split)
+sim_unit(test_rounds sim)
 add_executable(sim_run sim_run.c)
 target_link_libraries(sim_run PRIVATE sim)
 add_executable(sim_scenario sim_scenario.c sim_scenario_ops.c

@@ -94,14 +94,22 @@ void sim_admin_submit(struct sim_client *c, const struct sim_op *op)
 
 /* ---- what was written, and where ---- */
 
-void sim_admin_applied(struct sim *sim, const struct proposal *p,
-                       uint64_t index)
+struct entry {
+    struct sim *sim;
+    uint64_t index;
+};
+
+/* proposal_visit_cb */
+static void note_value(void *ctx, const struct command *c, uint32_t argc,
+                       const struct bytes *argv)
 {
-    struct sim_written *w = &sim->written;
+    const struct entry *e = ctx;
+    struct sim_written *w = &e->sim->written;
     char text[24];
     size_t size;
 
-    if (p->argc < 3 || p->argv[2].size < 2 || p->argv[2].data[0] != 'v') {
+    (void)c;
+    if (argc < 3 || argv[2].size < 2 || argv[2].data[0] != 'v') {
         return;
     }
     if (w->n == w->capacity) {
@@ -109,11 +117,23 @@ void sim_admin_applied(struct sim *sim, const struct proposal *p,
         w->at = realloc(w->at, w->capacity * sizeof *w->at);
         assert(w->at != NULL);
     }
-    size = p->argv[2].size - 1;
+    size = argv[2].size - 1;
     size = size < sizeof text - 1 ? size : sizeof text - 1;
-    memcpy(text, p->argv[2].data + 1, size);
+    memcpy(text, argv[2].data + 1, size);
     text[size] = '\0';
-    w->at[w->n++] = (struct sim_written_at){strtoll(text, NULL, 10), index};
+    w->at[w->n++] = (struct sim_written_at){strtoll(text, NULL, 10), e->index};
+}
+
+void sim_admin_applied(struct sim *sim, const struct proposal *p,
+                       uint64_t index)
+{
+    struct entry e = {sim, index};
+
+    if (p->kind == PROPOSAL_TRANSACTION && p->transaction.is_batch) {
+        proposal_visit(p, note_value, &e);
+    } else {
+        note_value(&e, NULL, p->argc, p->argv);
+    }
 }
 
 void sim_admin_cut(struct sim *sim, uint64_t last)

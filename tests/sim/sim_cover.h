@@ -215,6 +215,11 @@
     X(gateway_unknown) \
     X(gateway_batch) \
     X(gateway_folded) \
+    X(gateway_read_stored) \
+    X(gateway_read_refused) \
+    X(gateway_read_recovered) \
+    X(gateway_read_confirmed) \
+    X(gateway_direct_batch_split) \
     X(gateway_cache_hit) \
     X(gateway_large_reply) \
     X(gateway_watch_kept) \

@@ -21,6 +21,7 @@ enum {
     LONE_FAULTS = 3,
     LONE_GAP_US_MAX = 600 * 1000,
     FINISH_US_MAX = 60 * 1000 * 1000,
+    OVERLOAD_CHECK_FLUSHES = 32,
     REPLIES_MIN = 20
 };
 
@@ -170,7 +171,13 @@ void sim_gateway_flush(struct sim_gateway *g)
 {
     uint64_t due_ms;
 
-    gateway_check_flush(g->gateway);
+    /* The check visits all clients, and an overload has thousands. */
+    if (g != g->sim->gateway && g->sim->long_write_us > 0 &&
+        ++g->n_flushes % OVERLOAD_CHECK_FLUSHES != 0) {
+        gateway_flush(g->gateway);
+    } else {
+        gateway_check_flush(g->gateway);
+    }
     due_ms = gateway_deadline_ms(g->gateway);
     if (due_ms != g->timer_ms) {
         g->timer_ms = due_ms;

@@ -61,6 +61,7 @@ struct sim_gateway {
      * guests (sim_guest.h), and a cache if it is near another node. */
     struct sim_gateway *neighbor;
     unsigned near_node; /* for the route "nearest"; 0: it uses the leader */
+    uint64_t far_us;    /* added to the latency to the other nodes */
     unsigned used_node; /* by its last event node_chosen */
     uint64_t n_escapes; /* moves for a reason other than distance */
     enum sim_lone_fault lone_fault;
@@ -76,7 +77,7 @@ struct sim_gateway {
     bool is_stopping;
     bool may_lose_session;
     uint64_t n_sessions_lost; /* that the gateway has noticed */
-    uint64_t timer_ms;
+    uint64_t timer_ms, n_flushes;
     uint64_t thaw_us;              /* the process is frozen until then */
     uint64_t n_freezes, frozen_us; /* in total, through thaw_us */
 

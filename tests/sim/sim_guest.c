@@ -8,7 +8,7 @@
 #include "node/net/conn.h"
 #include "tests/sim/sim_gateway.h"
 
-enum { ARGS_MAX = 8, PIPELINE_BYTES_MAX = 128, LINGER_US = 100 * 1000 };
+enum { ARGS_MAX = 12, LINGER_US = 100 * 1000 };
 
 static struct sim_gateway *gateway_of(const struct sim_guest *g)
 {
@@ -104,9 +104,10 @@ static void send_request(struct sim_guest *g, char *line)
 
 bool sim_guest_send(struct sim_guest *g, const char *pipeline)
 {
-    char text[PIPELINE_BYTES_MAX], *rest = text;
+    struct service *service = g->sim->nodes[g->node].service;
+    char *text, *rest;
 
-    assert(g->n_pending == 0 && strlen(pipeline) < sizeof text);
+    assert(g->n_pending == 0);
     if (!enter(g)) {
         return false;
     }
@@ -114,15 +115,22 @@ bool sim_guest_send(struct sim_guest *g, const char *pipeline)
         g->caller =
             caller_open(gateway_of(g)->gateway, "127.0.0.4:1", "", NULL);
     } else if (g->node != 0 && g->session == NULL) {
-        (void)session_open(g->sim->nodes[g->node].service, ignore_output, g,
-                           &g->session);
+        (void)session_open(service, ignore_output, g, &g->session);
     }
     assert(is_connected(g));
     g->error[0] = '\0';
-    (void)snprintf(text, sizeof text, "%s", pipeline);
+    text = rest = strdup(pipeline);
+    assert(text != NULL);
+    if (g->node != 0 && g->sends_at_once) {
+        service_hold(service);
+    }
     while (rest != NULL) {
         send_request(g, strsep(&rest, ";"));
     }
+    if (g->node != 0 && g->sends_at_once) {
+        service_release(service);
+    }
+    free(text);
     leave(g);
     return true;
 }
@@ -147,6 +155,10 @@ static void take_replies(struct sim_guest *g)
     while (buffer_size(output) > 0) {
         size_t size = resp_skip(buffer_bytes(output), 1);
 
+        if (buffer_data(output)[0] == '>') { /* an invalidation */
+            buffer_consume(output, size);
+            continue;
+        }
         assert(g->n_pending > 0 && size > 2);
         if (buffer_data(output)[0] == '-') {
             err_escape(g->error, sizeof g->error, buffer_data(output),

@@ -20,6 +20,7 @@ struct sim_guest {
     unsigned node;         /* 0: the gateway */
     struct session *session;
     struct caller *caller;
+    bool sends_at_once; /* a node gets each pipeline in one read */
     bool has_left;
     unsigned n_pending;
     uint64_t active_us; /* its last request or reply */
@@ -28,8 +29,8 @@ struct sim_guest {
 
 /* The simulator owns the result. */
 struct sim_guest *sim_guest_new(struct sim *sim, unsigned node);
-/* Send a pipeline, in which ';' separates requests and ' ' arguments. Nothing
- * may be pending. False: the node takes no input now. */
+/* Send a pipeline, in which ';' separates requests and ' ' arguments.
+ * Nothing may be pending. False: the node takes no input now. */
 bool sim_guest_send(struct sim_guest *g, const char *pipeline);
 /* Read the replies. Returns whether none is pending; a lost connection counts
  * as an error. */

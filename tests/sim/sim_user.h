@@ -31,6 +31,7 @@ enum sim_step_kind {
     STEP_INCR,
     STEP_SCRIPT,
     STEP_GET,
+    STEP_UNLOGGED_GET, /* like a large read, its reply is never stored */
     STEP_PUSH,
     STEP_POP,
     STEP_WRONG_TYPE,

@@ -120,16 +120,27 @@ static bool is_recalled(const struct sim_user *u, struct bytes reply)
            u->active.us - u->steps[0].sent.us >= u->owner->timeout_us;
 }
 
+static bool follows_lost_leader(const struct sim *sim, unsigned node)
+{
+    uint64_t leader =
+        sim->nodes[node].up ? replica_leader(sim->nodes[node].replica) : 0;
+
+    return leader != 0 && leader != node && leader <= SIM_NODES_MAX &&
+           !sim_net_notified(&sim->net, node, (unsigned)leader);
+}
+
 /* In an overload, the requests of a user that has given up are dropped. Writes
  * wait that long behind slow ones, or for space on the leader's disk. Reads
- * wait for a backlog of entries whose steps the simulator slows. */
+ * wait for a backlog of entries whose steps the simulator slows. A follower may
+ * also wait that long for a lost leader, before its election timeout. */
 static bool is_dropped(const struct sim_user *u, struct bytes reply)
 {
     const struct sim *sim = u->owner->sim;
 
     return u->state == USER_GAVE_UP &&
            (sim->long_write_us > 0 || sim->faults.n_refusing > 0 ||
-            sim->backlog_us > u->steps[0].sent.us) &&
+            sim->backlog_us > u->steps[0].sent.us ||
+            follows_lost_leader(sim, u->owner->used_node)) &&
            bytes_starts(reply, bytes_of("-BUSY the node is overloaded"));
 }
 
@@ -138,6 +149,8 @@ static bool may_get_error(const struct sim_user *u,
 {
     const struct sim_gateway *g = u->owner;
     bool is_unknown = bytes_starts(reply, bytes_of("-UNKNOWN "));
+    /* It must succeed on a full disk or memory, even if its reply is stored. */
+    bool is_read = step->kind == STEP_GET || step->kind == STEP_UNLOGGED_GET;
 
     if (u->state == USER_GAVE_UP &&
         (is_unknown || bytes_starts(reply, bytes_of("-CLUSTERDOWN ")))) {
@@ -164,7 +177,8 @@ static bool may_get_error(const struct sim_user *u,
             had_outage(u, &step->sent)) ||
            (has_text(reply, "EXECABORT") && u->has_error) ||
            is_recalled(u, reply) || is_dropped(u, reply) ||
-           is_refusal(g, reply);
+           (is_read ? is_refusal(g, reply) && has_text(reply, "(limit reply")
+                    : is_refusal(g, reply));
 }
 
 static bool take_error(struct sim_user *u, const struct sim_user_step *step,
@@ -291,6 +305,8 @@ static bool take_reply(struct sim_user *u, const struct sim_user_step *step,
     case STEP_GET:
         return take_count(keys, number_at(reply, 1), false) &&
                (keys->low > 0 || is_null(u, reply));
+    case STEP_UNLOGGED_GET:
+        return take_count(keys, number_at(reply, 1), false);
     case STEP_PUSH:
         return was.length < 0 || n == ++keys->length;
     case STEP_POP:

@@ -23,6 +23,7 @@ static const char *const lines[] = {
     [STEP_INCR] = "INCR gc#",
     [STEP_SCRIPT] = "EVAL return(redis.call('INCR',KEYS[1])) 1 gc#",
     [STEP_GET] = "GET gc#",
+    [STEP_UNLOGGED_GET] = "LCS gc# gc#",
     [STEP_PUSH] = "RPUSH gl# 1",
     [STEP_POP] = "LPOP gl#",
     [STEP_WRONG_TYPE] = "LPUSHX gc# 1",
@@ -189,9 +190,9 @@ static void add_large(struct sim_user *u)
 static void add_work(struct sim_user *u)
 {
     static const enum sim_step_kind simple[] = {
-        STEP_INCR, STEP_INCR,   STEP_SCRIPT,    STEP_GET,
-        STEP_GET,  STEP_GET,    STEP_PUSH,      STEP_POP,
-        STEP_POP,  STEP_NOTIFY, STEP_WRONG_TYPE};
+        STEP_INCR, STEP_INCR,   STEP_SCRIPT,     STEP_GET,
+        STEP_GET,  STEP_GET,    STEP_PUSH,       STEP_POP,
+        STEP_POP,  STEP_NOTIFY, STEP_WRONG_TYPE, STEP_UNLOGGED_GET};
     struct sim_users *users = &u->owner->users;
     struct sim_user *other = &users->all[draw(u, SIM_USERS_MAX / 4)];
     int64_t percent = draw(u, 100);

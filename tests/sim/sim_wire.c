@@ -30,6 +30,7 @@ static void schedule(struct sim_wire *w, uint64_t delay_us)
 
     if (!w->is_scheduled) {
         w->is_scheduled = true;
+        delay_us += is_near ? 0 : w->owner->far_us;
         sim_clock_after(
             &w->owner->sim->clock,
             delay_us + sim_random_delay(&w->owner->random, min_us,
