@@ -40,7 +40,6 @@ static bool is_plain_write(struct session *session, const struct command *c,
     }
     outline_add(&outline, c, argc, argv, size);
     return outline_is_plain(&outline) &&
-           scan_work_predict(session->core, c, argc, argv, session->db) == 0 &&
            !blocked_meets_waiters(session, session->db, c, argc, argv);
 }
 

@@ -113,6 +113,63 @@ static void test_gateway_read_never_sees_a_later_write(void **state)
               "retry\r\n:1\r\n");
 }
 
+static uint64_t n_stamped_reads(const struct caller *c)
+{
+    uint64_t n = 0;
+
+    LIST_FOR_EACH (struct call, call, &c->queue.calls, link) {
+        n += call_is_passed(call);
+    }
+    return n;
+}
+
+static void test_gateway_read_has_a_stamp_only_for_a_write(void **state)
+{
+    static const struct {
+        const char *requests;
+        uint8_t status, options;
+        unsigned n_stamped;
+    } rows[] = {{"GET a\nGET b\nINCR n\n", 0, LINK_STORES_READS, 2},
+                {"GET a\nGET b\n", 0, LINK_STORES_READS, 0},
+                {"INCR n\nGET a\n", 0, LINK_STORES_READS, 0},
+                {"TIME\nINCR n\n", 0, LINK_STORES_READS, 0},
+                {"TIME\nGET a\nINCR n\n", 0, LINK_STORES_READS, 0},
+                {"GET a\nINCR n\n", 0, 0, 0}, /* a node of 1.3 */
+                {"GET a\nINCR n\n", LINK_NEEDS_LOGIN, LINK_STORES_READS, 0}};
+
+    (void)state;
+    caller_close(open_passing(""));
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        struct caller *c;
+
+        put(0,
+            (struct link_head){.kind = LINK_OPTIONS, .flags = rows[i].options},
+            bytes_of(""));
+        put_status(0, LEADS | rows[i].status, 1);
+        c = open_unbatched(rows[i].requests);
+        if (c->queue.n_sent == 0 || n_stamped_reads(c) != rows[i].n_stamped) {
+            fail_msg("row %zu", i);
+        }
+    }
+}
+
+static void test_gateway_reads_leave_half_of_the_slots_to_writes(void **state)
+{
+    struct caller *c = NULL;
+
+    (void)state;
+    caller_close(open_passing(""));
+    for (unsigned i = 0; i <= STAMP_SLOTS / 2; i++) {
+        c = caller_open(gateway, "", "", NULL);
+        batch_note_refusal(c, UINT16_MAX);
+        caller_input(
+            c, bytes_of(i < STAMP_SLOTS / 2 ? "INCR n\n" : "GET a\nINCR n\n"));
+    }
+    gateway_check_flush(gateway);
+    assert_int_equal(c->queue.n_sent, 1);
+    assert_int_equal(n_stamped_reads(c), 0);
+}
+
 /* Whether INCR is sent before the request in front of it is answered. */
 static bool is_pipelined(const char *request)
 {
@@ -230,6 +287,8 @@ int main(void)
         TEST(test_gateway_read_before_a_write_gets_its_stored_reply),
         TEST(test_gateway_read_after_the_last_write_is_repeated),
         TEST(test_gateway_read_never_sees_a_later_write),
+        TEST(test_gateway_read_has_a_stamp_only_for_a_write),
+        TEST(test_gateway_reads_leave_half_of_the_slots_to_writes),
         TEST(test_gateway_write_follows_a_request_with_stored_reply),
         TEST(test_gateway_pipelined_once_is_recovered_or_repeated),
         TEST(test_gateway_changes_hold_reads_only_with_block),

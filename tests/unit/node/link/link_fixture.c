@@ -1,6 +1,7 @@
 #define IN_FIXTURE
 #include "tests/unit/node/link/link_fixture.h"
 
+#include "node/command/stamp.h"
 #include "tests/lib/line.h"
 
 enum { ARGS_MAX = 8 };
@@ -115,4 +116,19 @@ struct node *open_link(struct node *n)
     put(n->a, (struct link_head){.kind = LINK_OPEN, .client = CLIENT},
         "127.0.0.1:5000");
     return n;
+}
+
+void fill_slots(struct node *n, uint16_t slot, unsigned n_mib)
+{
+    static const uint8_t reply[MIB];
+    struct command_env env =
+        command_env_for(machine_store(n->replica.machine), LEVEL_4, 0);
+
+    n->replica.memory_max = LINK_KEPT_SHARE * LINK_KEPT_BYTES_MIN;
+    for (unsigned i = 0; i < n_mib; i++) {
+        stamp_keep(&(struct stamp){.session = SESSION, .slot = slot++}, &env,
+                   (struct bytes){reply, sizeof reply});
+    }
+    caller_check_equal(env.error, 0);
+    pass(n, LINK_KEPT_COUNT_MS);
 }

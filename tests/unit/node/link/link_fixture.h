@@ -29,6 +29,8 @@ void expect_frame(struct client *c, enum link_down_kind kind, const char *want);
 void confirm_all(struct node *n);
 /* Open a session and a client. On a follower, frame 0 opens the session. */
 struct node *open_link(struct node *n);
+/* Store this many MiB of replies, in the slots from `slot` on. */
+void fill_slots(struct node *n, uint16_t slot, unsigned n_mib);
 
 /* ---- failures name the line of the test (caller.h) ---- */
 
@@ -41,6 +43,7 @@ struct node *open_link(struct node *n);
 #define put_change(...) FROM_HERE(put_change(__VA_ARGS__))
 #define expect_frame(...) FROM_HERE(expect_frame(__VA_ARGS__))
 #define confirm_all(...) FROM_HERE(confirm_all(__VA_ARGS__))
+#define fill_slots(...) FROM_HERE(fill_slots(__VA_ARGS__))
 #define open_link(...) FROM_HERE(open_link(__VA_ARGS__))
 #endif
 

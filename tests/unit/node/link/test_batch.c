@@ -1,13 +1,8 @@
 /* The batches of direct clients. test_random.c has them under faults. */
-#include "tests/unit/node/service/service_fixture.h"
+#include "tests/unit/node/service/requests.h"
 
 #define INCRS "INCR n", "INCR n", "INCR n", "INCR n"
 #define FOUR(reply) reply reply reply reply
-
-static unsigned n_unapplied(const struct node *n)
-{
-    return n->replica.n_entries - n->replica.n_applied;
-}
 
 /* Client a has sent a pipeline, so its next one is a batch from the start. */
 static struct node *open_pipelining(void **state)
@@ -37,6 +32,55 @@ static void test_batch_pipeline_is_one_entry(void **state)
     assert_int_equal(stats_of(n).pending_bytes, 0);
     submit(n->b, "INFO errorstats");
     assert_shows(n->b, "errorstat_ERR:count=1\r\n");
+}
+
+static void test_batch_has_a_bounded_run_of_writes(void **state)
+{
+    static const struct {
+        const char *requests;
+        unsigned n_repeats, n_entries;
+    } rows[] = {{"INCR n", 4, 4}, /* the fourth begins a batch */
+                {"INCR n", 5, 4},
+                {"INCR n", 3 + FORWARD_PARTS_MAX, 4},
+                {"INCR n", 4 + FORWARD_PARTS_MAX, 5},
+                {"SET k x*2000", 3 + 30, 4},
+                {"SET k x*2000", 3 + 31, 5},
+                {"INCR n;INCR n;INCR n;DEL n", 2, 8},
+                {"INCR n;INCR n;INCR n;GET n", 2, 6}};
+
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        struct node *n = open_leader(state);
+
+        n->replica.memory_max = 0;
+        service_hold(n->service);
+        for (unsigned k = 0; k < rows[i].n_repeats; k++) {
+            submit_each(n->a, rows[i].requests);
+        }
+        service_release(n->service);
+        if (n_unapplied(n) != rows[i].n_entries) {
+            fail_msg("row %zu: %u entries", i, n_unapplied(n));
+        }
+    }
+}
+
+static void test_batch_is_not_formed_from_separate_arrivals(void **state)
+{
+    struct node *n = open_pipelining(state);
+    struct proposal p;
+
+    pipeline(n->a, INCRS, INCRS);
+    decode_entry(n, n->replica.n_entries - 1, &p);
+    assert_int_equal(p.kind, PROPOSAL_COMMAND);
+    proposal_clear(&p);
+}
+
+static void test_batch_that_has_begun_takes_no_further_write(void **state)
+{
+    struct node *n = open_pipelining(state);
+
+    together(n->a, INCRS);
+    together(n->a, INCRS);
+    assert_int_equal(n_unapplied(n), 2);
 }
 
 static void test_batch_refusal_answers_each_command(void **state)
@@ -307,6 +351,9 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(test_batch_pipeline_is_one_entry),
+        TEST(test_batch_has_a_bounded_run_of_writes),
+        TEST(test_batch_is_not_formed_from_separate_arrivals),
+        TEST(test_batch_that_has_begun_takes_no_further_write),
         TEST(test_batch_refusal_answers_each_command),
         TEST(test_batch_survives_a_failover),
         TEST(test_batch_is_not_formed_where_it_would_show),

@@ -174,22 +174,6 @@ static void test_link_readonly_is_ignored(void **state)
 
 /* ---- the memory of stored replies ---- */
 
-/* Store this many MiB of replies, in the slots from `slot` on. */
-static void fill_slots(struct node *n, uint16_t slot, unsigned n_mib)
-{
-    static const uint8_t reply[MIB];
-    struct command_env env =
-        command_env_for(machine_store(n->replica.machine), LEVEL_4, 0);
-
-    n->replica.memory_max = LINK_KEPT_SHARE * LINK_KEPT_BYTES_MIN;
-    for (unsigned i = 0; i < n_mib; i++) {
-        stamp_keep(&(struct stamp){.session = SESSION, .slot = slot++}, &env,
-                   (struct bytes){reply, sizeof reply});
-    }
-    assert_int_equal(env.error, 0);
-    pass(n, LINK_KEPT_COUNT_MS);
-}
-
 static void expect_write(struct node *n, uint16_t slot, const char *command,
                          const char *want)
 {
