@@ -8,6 +8,8 @@
   failover  the longest wait and the failed requests at each kind of fault
   sick      the rate while the leader is slow or loses packets, beside etcd and Sentinel
   zones     latency in three zones, beside Redis, Redis with replicas, and etcd; a lost zone
+  zone-libraries
+            the part of `zones` with the pipelines of rueidis and RQ, beside one Redis
   overload  slow writes and reads at up to ten times the capacity, and the recovery, beside Redis
   fleet     the cost of idle gateways, and failovers with up to 1,000 of them
   storage   bytes on disks and links, slow volumes, deltas, work on the whole data, a returning
@@ -65,13 +67,15 @@ import peer_faults
 import peers
 import sick
 import storage
+import zone_libraries
 import zones
 from results import BEFORE, NOW, Results, table
 
 # Each has prepare, measure, tables and summary.
 SETTINGS = {'loopback': loopback, 'peers': peers, 'failover': failover, 'sick': sick,
-            'zones': zones, 'fleet': fleet, 'storage': storage, 'peer-faults': peer_faults,
-            'choices': choices, 'overload': overload, 'breadth': breadth, 'cost': cost}
+            'zones': zones, 'zone-libraries': zone_libraries, 'fleet': fleet, 'storage': storage,
+            'peer-faults': peer_faults, 'choices': choices, 'overload': overload,
+            'breadth': breadth, 'cost': cost}
 ONLY_IF_NAMED = ('storage', 'peer-faults', 'choices', 'breadth', 'cost')
 REPLACED_IN_PARTS = ('sick', 'storage', 'peer-faults')
 NOT_ON_PAGE = ('failover', 'fleet')
@@ -137,6 +141,8 @@ def parse() -> argparse.Namespace:
         parser.error('the page has all rows of one node: omit --page, or --only and --nodes')
     args.only = args.only or ['*']
     parts = args.parts or [name for name in SETTINGS if name not in ONLY_IF_NAMED]
+    if 'zones' in parts:
+        parts.insert(parts.index('zones') + 1, 'zone-libraries')
     args.settings = list(dict.fromkeys(p if p in SETTINGS else 'loopback' for p in parts))
     args.loads = [part for part in loopback.PARTS if part in parts or
                   part in loopback.DEFAULT_PARTS and (args.page or 'loopback' in parts)]
@@ -155,7 +161,7 @@ def measure(args: argparse.Namespace, name: str) -> None:
         if name == 'peer-faults':
             peer_faults.measure_compose(args, Results(OUT / f'{name}.json'))
     # failover must reach its containers; its other nodes have namespaces of their own.
-    if name in ('zones', 'storage', 'peer-faults', 'choices') or (
+    if name in ('zones', 'zone-libraries', 'storage', 'peer-faults', 'choices') or (
             name != 'failover' and
             subprocess.call(['unshare', '--net', 'true'], stderr=subprocess.DEVNULL) == 0):
         common.isolate()

@@ -25,6 +25,7 @@ ROUTE = 'CONCORDKV_GATEWAY_ROUTE'  # a build without the option ignores the vari
 DELAY, SLOW_DISK = common.BUILD / 'bench/delay', common.BIN / 'libsync_fault.so'
 LOAD, OPEN = common.LOADS / 'messaging', ('--protected-mode', 'no')
 HOME, AWAY = 1, 2
+LEADER_BEFORE = 'leader before'  # the earlier build with `--route leader`
 PLACES = {AWAY: 'another zone', HOME: "the leader's zone"}
 KINDS = ('GET', 'SET', 'script', 'WATCH')
 LEADER_TIME = "the leader's time for a GET from another zone"
@@ -33,9 +34,13 @@ TITLES = {REDIS: 'one Redis', 'wait': 'Redis, two replicas, `WAIT 1`', 'etcd': '
           'five': 'the same with five voters', 'leader': 'ConcordKV, `--route leader`'}
 
 
-def prepare(args: argparse.Namespace) -> None:
+def build_drivers() -> None:
     if not DELAY.exists() or not SLOW_DISK.exists():
         common.run(common.ROOT / 'scripts/build', 'release', 'delay', 'sync_fault')
+
+
+def prepare(args: argparse.Namespace) -> None:
+    build_drivers()
     common.build_load('messaging')
     etcd.build('paced')
 
@@ -43,10 +48,11 @@ def prepare(args: argparse.Namespace) -> None:
 @contextlib.contextmanager
 def cluster_of(args: argparse.Namespace, name: str, port: int) -> Iterator[Cluster]:
     """Run the nodes, and a gateway in each zone Z, on the port `port + 10 + Z`."""
-    os.environ[ROUTE] = 'leader' if name == 'leader' else 'nearest'
+    os.environ[ROUTE] = 'leader' if name in ('leader', LEADER_BEFORE) else 'nearest'
+    programs = args.builds.get(BEFORE if name == LEADER_BEFORE else name, common.BIN)
     with contextlib.ExitStack() as stack:
         cluster = stack.enter_context(common.cluster(
-            port, OPEN, namespaces=True, programs=args.builds.get(name, common.BIN),
+            port, OPEN, namespaces=True, programs=programs,
             ids=range(1, 6) if name == 'five' else NODES))
         if cluster.leader() is not cluster.nodes[0]:
             cluster.ctl('leader', 'transfer', 1)
@@ -131,16 +137,23 @@ def lose(cluster: Cluster, name: str, results: Results) -> None:
         common.run(*link, 'up')
 
 
-def measure(args: argparse.Namespace, results: Results) -> None:
-    with contextlib.ExitStack() as stack:
-        leader_times(args, results, stack)
+@contextlib.contextmanager
+def network() -> Iterator[None]:
+    """Connect the zones, and slow the syncs of all programs that start later."""
     common.run('ip', 'netns', 'attach', 'runner', os.getpid())  # so that it reaches all zones
     with tempfile.NamedTemporaryFile() as fault, common.running(
-            DELAY, *(f'node{n}={TRIP_MS}' for n in NODES), 'runner=0') as network:
-        if not network.stdout or not network.stdout.readline():
+            DELAY, *(f'node{n}={TRIP_MS}' for n in NODES), 'runner=0') as delay:
+        if not delay.stdout or not delay.stdout.readline():
             sys.exit('cannot connect the zones')
         Path(fault.name).write_text(f'slow {SYNC_MS}')
         os.environ.update(LD_PRELOAD=str(SLOW_DISK), SYNC_FAULT=fault.name)
+        yield
+
+
+def measure(args: argparse.Namespace, results: Results) -> None:
+    with contextlib.ExitStack() as stack:
+        leader_times(args, results, stack)
+    with network():
         with contextlib.ExitStack() as stack:
             latencies(args, results, stack)
         for i, name in enumerate((*args.builds, 'five')):
