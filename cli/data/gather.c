@@ -55,7 +55,7 @@ static int continue_open(struct gather *g, struct record *r, uint64_t line,
                          struct err_info *info)
 {
     enum rdb_kind kind = g->spool.kind;
-    bool is_same = g->n_parts == 0 &&
+    bool is_same = g->n_parts == 0 && r->db == g->db &&
                    bytes_compare(key_of(r), command_spool_key(&g->spool)) == 0;
     int rc;
 
@@ -92,6 +92,8 @@ int gather_record(struct gather *g, struct record *record, uint64_t line,
     g->is_open = true;
     g->first_line = g->last_line = line;
     g->expire_at_ms = 0;
+    g->has_db = record->has_db;
+    g->db = record->db;
     command_spool_begin(&g->spool, key_of(record), RDB_NONE);
     buffer_clear(&g->deletion);
     buffer_append(&g->deletion, record->command, record->command_size);

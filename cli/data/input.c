@@ -119,7 +119,7 @@ struct expiries {
  * format. */
 static bool amends_expiring(struct expiries *e, const struct record *r)
 {
-    uint64_t key = rdb_checksum(1, r->key, r->key_size);
+    uint64_t key = rdb_checksum(1 + r->db, r->key, r->key_size);
     /* r->amends: the command keeps the value or the expiry of its key. */
     bool found = r->amends && e->seen && key != e->fresh_key;
     e->seen |= r->expire_at_ms != 0;
@@ -129,20 +129,24 @@ static bool amends_expiring(struct expiries *e, const struct record *r)
 
 /* Check all records of a regular file, and return to its start. Also fails with
  * ERR_INVALID if may_be_aof is set and the commands give the right keys only
- * when they are executed as an AOF. */
+ * when they are executed as an AOF, or return to an earlier database: unlike an
+ * export, an AOF can switch at each command, which takes a new connection. */
 static int check_records(struct input *in, bool may_be_aof,
                          struct err_info *info)
 {
     struct expiries expiries = {false, 0};
     struct record record;
+    uint64_t db = 0;
     int rc = start_reader(in, info);
     in->reader->gather.spool.discards = true;
     while (rc >= 0) {
         rc = record_reader_next(in->reader, &record, info);
         if (rc > 0 && may_be_aof &&
-            (record.kind != RDB_NONE || amends_expiring(&expiries, &record))) {
+            ((record.kind != RDB_NONE && record.spool == NULL) ||
+             record.db < db || amends_expiring(&expiries, &record))) {
             return ERR_INVALID;
         }
+        db = rc > 0 ? record.db : db;
         if (rc == 0 && in->reader->at_end) {
             in->size = in->reader->offset;
             return start_reader(in, info);

@@ -92,8 +92,8 @@ int record_parse_json(struct record *r, char *line, size_t size,
                       struct err_info *info);
 
 /* Parse the command at data, which is not changed. Returns 1 and its size in
- * *used (a NULL key: ignore it), or 0 if it is incomplete. Errors: ERR_INVALID,
- * ERR_TOOBIG. */
+ * *used (SELECT has only `db`, and a NULL key), or 0 if it is incomplete.
+ * Errors: ERR_INVALID, ERR_TOOBIG. */
 int record_parse_resp(struct record *r, char *data, size_t size, size_t *used,
                       struct err_info *info);
 /* Encode the words of an inline command for record_parse_resp. *out grows as by

@@ -528,7 +528,14 @@ static int next_command(struct record_reader *r, struct record *record,
         r->line += rc != 0;
         advance(r, rc == RECORD ? used : 0);
     }
-    return rc == RECORD && record->key == NULL ? SKIPPED : rc;
+    if (rc == RECORD && record->key == NULL) {
+        r->has_selected = true;
+        r->selected_db = record->db;
+        return SKIPPED;
+    }
+    record->has_db = r->has_selected;
+    record->db = r->selected_db;
+    return rc;
 }
 
 static int next_piece(struct record_reader *r, struct record *record,

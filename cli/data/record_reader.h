@@ -66,6 +66,8 @@ struct record_reader {
     struct gather gather;
     struct record held; /* has ended a collection, and is returned after it */
     bool has_held;
+    bool has_selected; /* a SELECT has named selected_db */
+    uint64_t selected_db;
     char *command; /* an inline command, encoded */
     size_t command_capacity;
     struct buffer hset; /* a row with a field, as a command */

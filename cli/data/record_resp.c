@@ -145,9 +145,10 @@ static int check(struct record *r, const struct argument *args, size_t n,
     bool known = false;
     bool fits = false;
     if (is_word(&args[0], "SELECT")) {
-        return n == 2 && is_word(&args[1], "0")
+        return n == 2 &&
+                       record_parse_db(r, args[1].data, args[1].size, info) == 0
                    ? 0
-                   : refuse(&args[0], "selects a database other than 0", info);
+                   : refuse(&args[0], "needs a database from 0 to 15", info);
     }
     if (is_word(&args[0], "SET")) {
         known = true;

@@ -301,7 +301,7 @@ int redis_file_open(struct redis_file *f, const char *path, int fd, uint64_t db,
     } else if (has_manifest) {
         execute_manifest(f, path);
     } else {
-        /* Redis begins with SELECT; an export names no database. */
+        /* Redis begins with SELECT; an export with --db has none. */
         aof_execute(f->aof, &f->in,
                     has_rdb || db == SKIPPED_ANY_DB ? 0 : (unsigned)db, true);
     }

@@ -214,6 +214,13 @@ static int check_options(const struct invocation *in, const char *path,
                          "CSV and TSV hold one database; use "
                          "--all-dbs with --format jsonl or resp");
     }
+    if (in->db_inherited && !record_format_has_collections(format)) {
+        return verb_fail(EXIT_CODE_USAGE,
+                         "CSV and TSV cannot name the database of the URL or "
+                         "shell; give --db %" PRIu64
+                         " to export and import, or " OTHER_FORMAT,
+                         o->db);
+    }
     return EXIT_CODE_OK;
 }
 
@@ -223,9 +230,9 @@ static uint32_t choose_databases(const struct invocation *in, struct export *ex)
 {
     const struct options *o = &in->options;
     uint32_t own = UINT32_C(1) << o->db;
+    bool has_one = transfer_has_db(in) && !o->all_dbs;
     struct survey s;
-    survey_run(&s, &ex->transfer, &o->matches,
-               transfer_has_db(in) && !o->all_dbs ? own : SURVEY_ALL);
+    survey_run(&s, &ex->transfer, &o->matches, has_one ? own : SURVEY_ALL);
     if (s.is_shard) {
         export_omit(in, ex, "import the RDB file of each master instead",
                     "this server has only one shard of a Redis Cluster");
@@ -249,7 +256,7 @@ static uint32_t choose_databases(const struct invocation *in, struct export *ex)
     }
     export_check_choice(in, ex, s.filled);
     /* A file without names can be imported into any database. */
-    ex->names_db = o->all_dbs || (s.filled & ~own) != 0;
+    ex->names_db = !has_one && record_format_has_collections(ex->format);
     return s.filled;
 }
 

@@ -43,19 +43,19 @@ class Export(unittest.TestCase):
         self.assertRegex(self.ctl.run('export --partial', *line.split(), **how).stderr, cause)
         return file.read_text()
 
-    def test_databases_are_named_if_others_have_keys(self):
-        self.assertEqual(self.keys(), [(None, 'a')])
+    def test_databases_are_named_unless_one_is_given(self):
+        self.assertEqual(self.keys(), [(0, 'a')])
         self.assertEqual(self.keys('--all-dbs'), [(0, 'a')])
         self.ctl('put b 1 --db 15')
         for at in self.node.address, f'redis://{self.node.address}/':
             self.assertEqual(self.keys(at=[at]), [(0, 'a'), (15, 'b')])
         self.assertEqual(self.keys('--db', 0), [(None, 'a')])
-        self.assertEqual(self.keys('--match', 'a*'), [(None, 'a')])
+        self.assertEqual(self.keys('--match', 'a*'), [(0, 'a')])
         self.assertEqual(self.keys('--match', 'b*'), [(15, 'b')])
 
     def test_database_of_a_url_needs_a_choice_if_others_have_keys(self):
         url = f'redis://{self.node.address}/'
-        self.assertEqual(self.keys(at=[url + '0']), [(None, 'a')])
+        self.assertEqual(self.keys(at=[url + '0']), [(0, 'a')])
         self.ctl('put b 1 --db 3')
         for db, key in (0, 'a'), (3, 'b'):
             at = [url + str(db)]
@@ -65,7 +65,32 @@ class Export(unittest.TestCase):
                 self.assertEqual(done.stdout, '')
             self.assertEqual(self.keys('--db', db, at=at), [(None, key)])
             self.assertEqual(self.keys('--all-dbs', at=at), [(0, 'a'), (3, 'b')])
-            self.assertEqual(self.keys('--match', key, at=at), [(None, key)])
+            self.assertEqual(self.keys('--match', key, at=at), [(db, key)])
+
+    def test_keys_from_the_database_of_a_url_return_to_it(self):
+        redis = self.start_redis('url')
+        redis.call('RENAME', 'k', 'a')
+        redis.call('MOVE', 'a', 3)
+        at = [f'redis://{redis.address}/3']
+        for form in 'jsonl', 'json', 'resp', 'aof':
+            self.ctl('export', f'url.{form}', at=at)
+            self.ctl('import', f'url.{form}')
+            self.assertEqual((self.ctl('get a').strip(), self.ctl('del a --db 3').strip()),
+                             ('0', '1'))
+        self.assertIn('give --db 3', self.ctl('export url.csv', at=at, code=2))
+        self.ctl('export url.csv --db 3', at=at)
+        self.ctl('import url.csv --db 3')
+        self.assertEqual(self.keys(), [(0, 'a'), (3, 'a')])
+
+    def test_keys_of_database_0_move_only_if_both_verbs_get_db(self):
+        for name in 'zero.jsonl', 'zero.resp':
+            self.ctl('export', name)
+            self.assertIn('with --db', self.ctl('import --db 3', name, code=2))
+            self.ctl('import', name, at=[f'redis://{self.node.address}/3'], code=2)
+            self.assertEqual(self.keys(), [(0, 'a')])
+            self.ctl('export --db 0', name)
+            self.ctl('import --db 3', name)
+            self.assertEqual(self.ctl('del a --db 3').strip(), '1')
 
     def test_files_that_the_image_loads_are_refused(self):
         volume = self.dir / 'volume'
@@ -95,7 +120,7 @@ class Export(unittest.TestCase):
         self.node.call(*'ACL SETUSER few reset on >secret ~* +@all -select'.split())
         self.addCleanup(self.node.call, 'ACL', 'DELUSER', 'few')
         login = {'env': {'CONCORDKV_PASSWORD': 'secret'}}
-        self.assertEqual(self.keys('--user', 'few', **login), [(None, 'a')])
+        self.assertEqual(self.keys('--user', 'few', **login), [(0, 'a')])
         self.ctl('put b 1 --db 2')
         for right in '+info', '-info':
             self.node.call('ACL', 'SETUSER', 'few', right)
@@ -175,7 +200,7 @@ class Export(unittest.TestCase):
         self.check_needs_partial('all.jsonl --db 0 --user few', 'one shard', at=at,
                                  env={'CONCORDKV_PASSWORD': 'secret'})
         redis.call('CLUSTER', 'ADDSLOTSRANGE', 8001, 16383)
-        self.assertEqual(self.keys(at=at), [(None, 'k')])
+        self.assertEqual(self.keys(at=at), [(0, 'k')])
 
     def start_proxy(self, redis, answers):
         """Answer as a newer Redis than Debian's. `answers` maps requests to replies in Lua."""

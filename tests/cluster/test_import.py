@@ -389,6 +389,21 @@ class Import(unittest.TestCase):
             self.assertEqual((self.outcome('import', name), contents()), ((0, ''), wanted))
         self.ctl('export --all-dbs all.csv', code=2)
 
+    def test_commands_of_an_export_are_not_kept_in_memory_as_an_aof(self):
+        # Only commands that are sent as they are can delete a key of the cluster.
+        data = commands('SELECT 0', 'DEL old', 'DEL l', 'RPUSH l a', 'SELECT 2', 'DEL l',
+                        'RPUSH l b', 'DEL s', 'SELECT 3', 'SET s 1')
+        for options in (), ('--format', 'resp'):
+            self.node.flushall()
+            self.node.set('old', 1)
+            self.assertEqual(self.load(data, *options), (0, ''))
+            self.assertEqual((self.node.keys(), self.node.lrange('l', 0, -1),
+                              self.client(2).lrange('l', 0, -1), self.keys(3)),
+                             ([b'l'], [b'a'], [b'b'], {b's': b'1'}))
+        self.assertEqual(self.load(commands('SELECT 1', 'DEL h', 'SELECT 2', 'HSET h f 1'),
+                                   '--format', 'resp'), (0, ''))
+        self.assertEqual([self.client(db).exists('h') for db in (1, 2)], [0, 1])
+
     def test_export_to_a_terminal_has_no_control_characters(self):
         self.node.set('k', '\x1b[2J\x9b2J')
         terminal = self.enterContext(Terminal())
@@ -404,7 +419,7 @@ class Import(unittest.TestCase):
     def test_export_to_dev_stdout_has_only_records(self):
         self.node.set('a', 1)
         out = self.ctl('export /dev/stdout')
-        self.assertEqual(json.loads(out), {'key': 'a', 'value': '1'})
+        self.assertEqual(json.loads(out), {'db': 0, 'key': 'a', 'value': '1'})
 
     def test_export_to_a_foreign_format_is_refused(self):
         for name in ('o.xlsx', 'o.csv.gz'):

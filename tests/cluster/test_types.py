@@ -142,7 +142,7 @@ class Types(unittest.TestCase):
     def test_export_imports_back(self):
         self.ctl('import', 'dump.rdb')
         for name in ('all.jsonl', 'all.json', 'all.resp', 'all.aof'):
-            self.ctl('export', name)
+            self.ctl('export --db 0', name)
             self.ctl('import', name, '--db', 1)
             self.assert_equal(contents(connect(self.port, 1)), self.wanted)
             connect(self.port, 1)('FLUSHDB')

@@ -261,7 +261,7 @@ static void test_record_resp_any_prefix_is_incomplete(void **state)
     }
 }
 
-static void test_record_resp_select_0_is_ignored(void **state)
+static void test_record_resp_select_names_a_database(void **state)
 {
     (void)state;
     struct parsed p;
@@ -269,7 +269,11 @@ static void test_record_resp_select_0_is_ignored(void **state)
     assert_int_equal(p.rc, 1);
     assert_null(p.r.key);
     parsed_free(&p);
-    parse_resp("*2\r\n$6\r\nSELECT\r\n$1\r\n1\r\n", &p);
+    parse_resp("*2\r\n$6\r\nSELECT\r\n$2\r\n15\r\n", &p);
+    assert_int_equal(p.rc, 1);
+    assert_int_equal(p.r.db, 15);
+    parsed_free(&p);
+    parse_resp("*2\r\n$6\r\nSELECT\r\n$2\r\n16\r\n", &p);
     assert_int_equal(p.rc, ERR_INVALID);
     parsed_free(&p);
 }
@@ -385,7 +389,7 @@ int main(void)
         cmocka_unit_test(test_record_json_expiry_succeeds),
         cmocka_unit_test(test_record_resp_commands_succeed),
         cmocka_unit_test(test_record_resp_any_prefix_is_incomplete),
-        cmocka_unit_test(test_record_resp_select_0_is_ignored),
+        cmocka_unit_test(test_record_resp_select_names_a_database),
         cmocka_unit_test(test_record_resp_not_idempotent_is_rejected),
         cmocka_unit_test(test_record_format_follows_file_name),
         cmocka_unit_test(test_record_parse_random_bytes_stay_inside),
