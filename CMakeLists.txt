@@ -180,7 +180,7 @@ layer(cli/output util)
 target_link_libraries(cli_output PUBLIC PkgConfig::HIREDIS PkgConfig::OPENSSL)
 layer(cli/verb cli/output node/resp node/command)
 layer(cli/cluster cli/verb node/machine node/wire node/tls)
-layer(dropin node/net cli/cluster)
+layer(dropin cli/cluster gateway node/config)
 layer(cli/data cli/cluster)
 target_link_libraries(cli_data PUBLIC PkgConfig::ZLIB PkgConfig::YAJL
                       ${CSV_LIBRARY})

@@ -7,6 +7,8 @@
 #include <stdio.h>
 
 #include "cli/verb/suggest.h"
+#include "gateway/options.h"
+#include "node/config/config.h"
 #include "util/value.h"
 
 #define ROW(names_, effect_, form_, ...)                                       \
@@ -15,9 +17,8 @@
      .form = DIRECTIVE_##form_,                                                \
      __VA_ARGS__}
 #define CHOICE(names, values_) ROW(names, APPLIED, CHOICE, .values = (values_))
-#define OF_NODE(names, max_)                                                   \
-    ROW(names, OF_NODE, NUMBER, .max = (max_),                                 \
-        .text = "set the option on the nodes of the cluster")
+#define OF_NODE(names, ...)                                                    \
+    ROW(names, OF_NODE, NUMBER, .text = DIRECTIVE_ON_NODES, .max = __VA_ARGS__)
 #define IGNORED(names, why) ROW(names, IGNORED, WORDS, .text = (why))
 #define REFUSED(names, unless, remedy)                                         \
     ROW(names, REFUSED, WORDS, .values = (unless), .text = (remedy))
@@ -40,6 +41,8 @@ const struct directive directives[] = {
     CHOICE("loglevel", "debug|verbose|notice|warning|nothing"),
     OF_NODE("maxmemory", UINT64_C(1) << 40),
     OF_NODE("timeout", INT32_MAX),
+    OF_NODE("slowlog-max-len", INT64_MAX),
+    OF_NODE("slowlog-log-slower-than", INT64_MAX, .can_be_off = true),
 
     /* Error replies name these options, so they must be valid here. */
     ROW("memory-max password-file cluster-user cluster-password-file", APPLIED,
@@ -47,8 +50,7 @@ const struct directive directives[] = {
     ROW("request-bytes-max script-timeout-ms script-memory-max "
         "token-memory-max client-memory-bytes feature-level-max "
         "stale-read-max-ms",
-        OF_NODE, TEXT, .is_option = true,
-        .text = "set the option on the nodes of the cluster"),
+        OF_NODE, TEXT, .is_option = true, .text = DIRECTIVE_ON_NODES),
 
     REFUSED("user", NULL, USERS),
     REFUSED("aclfile", "", USERS),
@@ -109,6 +111,9 @@ const struct directive directives[] = {
     {0},
 };
 
+static const struct directive other_option =
+    ROW("", OTHER_OPTION, WORDS, .max = 0);
+
 /* Passwords, users, TLS, addresses and protection. One slip in requirepass
  * leaves either "requir" or "pass". */
 static bool concerns_access(const char *name)
@@ -116,6 +121,14 @@ static bool concerns_access(const char *name)
     return fnmatch("@(requir*|rename*|?(*-)port*|*@(pass|secret|auth|user|acl|"
                    "tls|ssl|cert|bind|addr|listen|socket|protect)*)",
                    name, FNM_EXTMATCH) == 0;
+}
+
+static bool has_option(const struct flag *f, const char *name, size_t n_slips)
+{
+    while (f->name != NULL && suggest_distance(name, f->name) != n_slips) {
+        f++;
+    }
+    return f->name != NULL;
 }
 
 const struct directive *directives_find(const char *name)
@@ -138,5 +151,11 @@ const struct directive *directives_find(const char *name)
             is_refused |= suggest_distance(name, known) == 1;
         }
     }
+    if (has_option(config_options, name, 0) ||
+        has_option(gateway_options, name, 0)) {
+        return &other_option;
+    }
+    is_refused |= has_option(config_options, name, 1) ||
+                  has_option(gateway_options, name, 1);
     return is_refused ? NULL : d;
 }

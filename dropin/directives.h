@@ -6,13 +6,16 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#define DIRECTIVE_ON_NODES "set the option on the nodes of the cluster"
+
 enum directive_effect {
     DIRECTIVE_APPLIED,
     DIRECTIVE_OF_NODE, /* applied by a node, ignored by a gateway */
     DIRECTIVE_IGNORED,
     DIRECTIVE_UNKNOWN, /* ignored with a warning */
     DIRECTIVE_REFUSED,
-    DIRECTIVE_REFUSED_WITH_TLS
+    DIRECTIVE_REFUSED_WITH_TLS,
+    DIRECTIVE_OTHER_OPTION /* of a node or gateway, but no directive; refused */
 };
 
 enum directive_form {
@@ -31,6 +34,7 @@ struct directive {
      * refused directive is accepted. */
     const char *values;
     uint64_t max;
+    bool can_be_off;  /* a number may also be negative, and is then "-1" */
     const char *text; /* why it is ignored, or the remedy of a refusal */
     bool is_option;   /* not of Redis: an option of the node or gateway */
 };

@@ -4,6 +4,7 @@
 
 #include <assert.h>
 #include <errno.h>
+#include <inttypes.h>
 #include <libgen.h>
 #include <signal.h>
 #include <stdio.h>
@@ -12,13 +13,29 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "dropin/directives.h"
+#include "gateway/options.h"
 #include "node/command/notify.h"
+#include "node/config/config.h"
 #include "node/net/server_log.h"
+#include "node/wire/wording.h"
 #include "util/file.h"
+#include "util/number.h"
 #include "util/password.h"
 #include "util/value.h"
 
 #define REFUSE(...) err_set(info, ERR_INVALID, __VA_ARGS__)
+
+/* The options of a node that no setting changes. */
+static const struct fixed_option {
+    const char *name, *value;
+} fixed[] = {{"--id", "1"},
+             {"--present-as", "standalone"},
+             {"--bootstrap-wait-ms", "0"},
+             {"--tls-client-login", "no"},
+             {"--protected-mode", "no"},     /* plan_listen applies it */
+             {"--allow-unprotected", "yes"}, /* only the settings count */
+             {NULL, NULL}};
 
 /* Add an option, unless its value is NULL. */
 static void add(struct launch *l, const char *option, const char *value)
@@ -204,25 +221,77 @@ static void plan_peers(struct launch *l)
     add(l, "--advertise-peer", advertise != NULL ? advertise : listen);
 }
 
+static const struct flag *find(const struct flag *rows, const char *name)
+{
+    return flag_find(rows, name, strlen(name), strncmp);
+}
+
+/* Add the number of the directive that has the name of this option of a node.
+ * Redis accepts larger ones. */
+static void add_limited(const struct settings *s, struct launch *l,
+                        const char *option, char space[LAUNCH_NUMBER_MAX])
+{
+    const char *name = option + strlen("--");
+    const char *text = settings_text(s, name, NULL);
+
+    if (text != NULL) {
+        (void)snprintf(space, LAUNCH_NUMBER_MAX, "%" PRIu64,
+                       number_min(strtoull(text, NULL, 10),
+                                  find(config_options, name)->max));
+        add(l, option, space);
+    }
+}
+
 static void plan_node(const struct settings *s, const char *data_dir,
                       struct launch *l)
 {
     const char *timeout = nonzero(s, "timeout");
 
     add(l, "--data-dir", data_dir);
-    add(l, "--id", "1");
-    add(l, "--present-as", "standalone");
-    add(l, "--bootstrap-wait-ms", "0");
-    add(l, "--tls-client-login", "no");
-    add(l, "--protected-mode", "no");     /* plan_listen has applied it */
-    add(l, "--allow-unprotected", "yes"); /* only the settings count */
+    for (const struct fixed_option *f = fixed; f->name != NULL; f++) {
+        add(l, f->name, f->value);
+    }
     plan_peers(l);
+    if (settings_is(s, "slowlog-log-slower-than", "-1")) {
+        add(l, "--slowlog-max-len", "0");
+    } else {
+        add_limited(s, l, "--slowlog-log-slower-than", l->slowlog_us);
+        add_limited(s, l, "--slowlog-max-len", l->slowlog_max);
+    }
     add(l, "--memory-max", nonzero(s, "maxmemory"));
     if (timeout != NULL &&
         snprintf(l->timeout, sizeof l->timeout, "%.8ss",
                  atol(timeout) < 31536000 ? timeout : "31536000") > 0) {
         add(l, "--client-idle-timeout-ms", l->timeout);
     }
+}
+
+/* Refuse an option of a node or gateway that is no directive, and name the
+ * variable or directive that sets it. */
+static int refuse_option(const char *name, bool is_gateway,
+                         struct err_info *info)
+{
+    bool of_gateway = find(gateway_options, name) != NULL &&
+                      (is_gateway || find(config_options, name) == NULL);
+    char option[FLAG_NAME_MAX], remedy[ERR_MESSAGE_MAX];
+
+    (void)snprintf(option, sizeof option, "--%s", name);
+    REFUSE("%s is an option of a %s, but no directive: ", name,
+           of_gateway ? "gateway" : "node");
+    for (const struct fixed_option *f = fixed; f->name != NULL; f++) {
+        if (strcmp(f->name, option) == 0) {
+            err_add(info, "remove it, because it has a fixed value here");
+            return ERR_INVALID;
+        }
+    }
+    if (is_gateway && !of_gateway) {
+        err_add(info, DIRECTIVE_ON_NODES);
+    } else {
+        err_add(info, "replace it with ");
+        err_add(info, wording_for(of_gateway ? "gateway" : "node", option,
+                                  remedy, sizeof remedy));
+    }
+    return ERR_INVALID;
 }
 
 int launch_plan(const struct settings *s, const char *endpoints,
@@ -237,6 +306,11 @@ int launch_plan(const struct settings *s, const char *endpoints,
         .n_words = 1,
         .endpoints = endpoints,
         .is_gateway = endpoints != NULL};
+    for (const struct setting *g = s->given; g < s->given + s->n_given; g++) {
+        if (g->row->effect == DIRECTIVE_OTHER_OPTION) {
+            return refuse_option(g->name, out->is_gateway, info);
+        }
+    }
     if (notify_check_option(settings_text(s, NOTIFY_SETTING, ""), info) != 0 ||
         settings_check(s, info) != 0 || plan_password(s, out, info) != 0 ||
         plan_listen(s, out, info) != 0) {

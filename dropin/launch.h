@@ -4,7 +4,11 @@
 
 #include "dropin/settings.h"
 
-enum { LAUNCH_WORDS_MAX = 64, LAUNCH_ADDRESS_MAX = 300 };
+enum {
+    LAUNCH_WORDS_MAX = 64,
+    LAUNCH_ADDRESS_MAX = 300,
+    LAUNCH_NUMBER_MAX = 24
+};
 
 /* The words point into the settings, the arguments and the struct itself. */
 struct launch {
@@ -13,7 +17,8 @@ struct launch {
     const char *password; /* for `password_variable`; may be "" */
     const char *password_variable, *endpoints;
     bool is_gateway, is_open; /* open: without a password */
-    char listen[LAUNCH_ADDRESS_MAX], timeout[24];
+    char listen[LAUNCH_ADDRESS_MAX], timeout[LAUNCH_NUMBER_MAX];
+    char slowlog_us[LAUNCH_NUMBER_MAX], slowlog_max[LAUNCH_NUMBER_MAX];
 };
 
 /* endpoints: of a cluster, or NULL for a node in data_dir. Changes nothing

@@ -56,6 +56,10 @@ static int print_value(FILE *out, const struct directive *d, size_t n_words,
     bool is_octal = d->form == DIRECTIVE_OCTAL;
     uint64_t number;
 
+    /* launch_plan refuses it, whatever its value. */
+    if (d->effect == DIRECTIVE_OTHER_OPTION) {
+        return 0;
+    }
     if (n_words < 2 || (n_words > 2 && d->form != DIRECTIVE_WORDS)) {
         return err_set(info, ERR_INVALID,
                        "%s needs %s value; check that its variable is set, "
@@ -67,14 +71,20 @@ static int print_value(FILE *out, const struct directive *d, size_t n_words,
                        d->values);
     }
     if (d->form == DIRECTIVE_NUMBER || is_octal) {
-        if (!parse_number(d, words[1], &number)) {
+        bool is_negative = d->can_be_off && words[1][0] == '-';
+
+        if (!parse_number(d, words[1] + is_negative, &number)) {
             return err_set(info, ERR_INVALID,
                            is_octal
                                ? "%s must be octal, from 0 to %" PRIo64
                                : "%s must be an integer from 0 to %" PRIu64,
                            words[0], d->max);
         }
-        fprintf(out, is_octal ? "%" PRIo64 : "%" PRIu64, number);
+        if (is_negative) {
+            fputs("-1", out);
+        } else {
+            fprintf(out, is_octal ? "%" PRIo64 : "%" PRIu64, number);
+        }
         return 0;
     }
     for (size_t i = 1; i < n_words; i++) {

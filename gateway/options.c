@@ -21,7 +21,7 @@
     ROW(FLAG_NUMBER, name, field, unit, value, help, .number = (number_),      \
         .min = (min_), .max = (max_))
 
-static const struct flag rows[] = {
+const struct flag gateway_options[] = {
     TEXT("endpoints", endpoints, "host:port,...", "",
          "Find the cluster at these client addresses of nodes. Required."),
     TEXT("listen", listen, "host:port", "127.0.0.1:6379",
@@ -90,8 +90,9 @@ static const struct flag rows[] = {
 /* The rest of the RAM is for the replies to writes, and for the links. */
 enum { MEMORY_SHARE = 2, MEMORY_MIN = 1024 * 1024 };
 
-static const struct flag_table table = {
-    .rows = rows, .prefix = "CONCORDKV_GATEWAY_", .skips_empty = true};
+static const struct flag_table table = {.rows = gateway_options,
+                                        .prefix = "CONCORDKV_GATEWAY_",
+                                        .skips_empty = true};
 
 int options_check_variable(const char *entry, struct err_info *info)
 {
@@ -184,7 +185,7 @@ void options_print_help(FILE *out)
           "does not fail.\nEach option is also a variable: --wait-ms is "
           "CONCORDKV_GATEWAY_WAIT_MS.\n\nOptions:\n",
           out);
-    for (const struct flag *o = rows; o->name != NULL; o++) {
+    for (const struct flag *o = gateway_options; o->name != NULL; o++) {
         fprintf(out, "  --%s", o->name);
         if (o->unit != NULL) {
             fprintf(out, " <%s>", o->unit);

@@ -24,6 +24,8 @@ struct options {
     uint64_t wait_ms, stop_delay_ms, stall_timeout_ms, max_clients, memory_max;
 };
 
+extern const struct flag gateway_options[];
+
 /* Returns an enum flag_request. Errors: ERR_INVALID. */
 int options_parse(int argc, char **argv, struct options *out,
                   struct err_info *info);

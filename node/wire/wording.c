@@ -16,6 +16,7 @@ static const struct {
              {"id", "this image", true},
              {"memory-max", "maxmemory", true},
              {"client-idle-timeout-ms", "timeout", true},
+             {"rdb-file", "dbfilename", true},
              {"present-as", "the default", true},
              {"listen-client", "port and bind", true},
              {"listen", "port and bind", false},

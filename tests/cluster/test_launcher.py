@@ -105,6 +105,35 @@ class Launcher(unittest.TestCase):
         self.assertRegex(self.server.logged(), f'warn .*settings_ignored names={",".join(names)} ')
         self.assertNotIn(SECRET, self.server.logged())
 
+    def test_no_option_of_a_node_or_gateway_is_unknown(self):
+        names = {name for program in (PROGRAM, LAUNCHER.with_name('concordkv-gateway'))
+                 for name in re.findall(r'^ +--([a-z-]+)', subprocess.check_output(
+                     [program, '--help'], text=True), re.M)} - {'help', 'version'}
+        self.assertLess({'endpoints', 'join', 'data-dir', 'slowlog-max-len'}, names)
+        page = (ROOT / 'docs/reference/REDIS-SERVER.md').read_text()
+        applied = page.partition('## Directives that take')[2].partition('\n## ')[0]
+        refusals = {}
+        for name in names - set(re.findall(r'`([a-z-]+)`', applied)):
+            # The port stops a start that has ignored the option.
+            refusals[name] = subprocess.run(
+                [LAUNCHER, f'--{name}', SECRET, '--port', '0'], cwd=self.dir, text=True,
+                capture_output=True, timeout=WAIT_S).stderr
+            self.assertRegex(refusals[name], f'{name} is an option of a ')
+            self.assertNotIn(SECRET, refusals[name])
+        for name, remedy in (('endpoints', 'with CONCORDKV_ENDPOINTS'), ('data-dir', 'with dir'),
+                             ('join', 'with CONCORDKV_JOIN'), ('id', 'remove it'),
+                             ('route', 'with CONCORDKV_GATEWAY_ROUTE')):
+            self.assertIn(remedy, refusals[name])
+
+    def test_slowlog_takes_the_values_of_redis(self):
+        names = 'slowlog-log-slower-than', 'slowlog-max-len'
+        for given, wanted in (('5 7', '5 7'), ('0 100000', '0 1024'), ('-1 128', '10000 0')):
+            line = ' '.join(f'--{name} {value}' for name, value in zip(names, given.split()))
+            server = self.start('--port {port} ' + line)
+            self.assertEqual([server.call('CONFIG', 'GET', name)[1] for name in names],
+                             wanted.split())
+            server.stop()
+
     def test_advice_for_users_leaves_no_server_open(self):
         for line in '--aclfile f', '--user default off', '--rename-command FLUSHALL x':
             done = subprocess.run([LAUNCHER, *line.split()], cwd=self.dir, text=True,
@@ -177,7 +206,7 @@ class Launcher(unittest.TestCase):
         (self.dir / 'password').write_text(SECRET)
         for name, value in ('CONCORDKV_PASSWORD', SECRET), ('CONCORDKV_PASSWORD_FILE', 'password'):
             self.variables[name] = value
-            self.start('--port {port} --maxmemory 1gb')
+            self.start('--port {port} --maxmemory 1gb --slowlog-max-len 128')
             self.expect_password(SECRET)
             self.assertIn('settings_ignored names=maxmemory ', self.server.logged())
             self.server.stop()
@@ -226,8 +255,9 @@ class Launcher(unittest.TestCase):
             f'--requirepass={SECRET}': 'requirepass... is not',
             **{f'--{name} {SECRET}': f'{name} is unknown' for name in (
                 'requirepas', 'requirpass', 'bnid', 'usr', 'tls-groups', 'rdma-port',
-                'appendonyl',
+                'appendonyl', 'endpoint', 'data_dir',
                 'protected_mode', 'allowed-addresses', 'rename-commands', 'acl-file')},
+            '--sync interval': 'sync is an option of a node', '--tls': 'CONCORDKV_GATEWAY_TLS',
             '--preload-file rdb:f': '--restore', 'many': 'more than 1024 directives',
             f'--user default on >{SECRET}': 'ACL SETUSER', '--aclfile f': 'aclfile is not',
             f'--rename-command CONFIG {SECRET}': 'rename-command is', '--slaveof a 1': 'slaveof is',
