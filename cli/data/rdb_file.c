@@ -13,6 +13,7 @@ enum {
     OP_RAM_IDLE = 107, /* of Redis Enterprise */
     /* Types count up from 0, and operations down from 255. */
     OP_FIRST = 128,
+    OP_KEY_FLAGS = 220, /* of Dragonfly */
     OP_NO_EVICTION = 241,
     OP_TEMPLATE = 242,
     OP_KEY_META = 243,
@@ -29,12 +30,16 @@ enum {
     OP_EXPIRE_S = 253,
     MODULE_1 = 6,
     MODULE_2 = 7,
+    DRAGONFLY_JSON = RDB_TYPES_OF_DRAGONFLY + 30,
 };
+
+enum { DRAGONFLY_VERSION = 9, KEY_HAS_MEMCACHED_FLAGS = 2 };
 
 enum {
     END_BYTES = 1 + 8, /* RDB_OP_END and the checksum */
     SKIP_BYTES = 64 * 1024,
     END_MARK_BYTES = 40,
+    FACT_NAME_MAX = 64,
     STRING_BYTES_MAX = 512 * 1024 * 1024 /* the largest string of Redis */
 };
 
@@ -56,6 +61,7 @@ static bool has_failed(struct rdb_file *r)
 
 struct filter {
     struct rdb_value value;
+    enum rdb_kind kind;
     rdb_part_cb *cb;
     void *ctx;
 };
@@ -71,16 +77,26 @@ static bool filter_part(void *ctx, const struct rdb_part *part)
                (part->group.size > STREAM_NAME_MAX ||
                 part->name.size > STREAM_NAME_MAX)) {
         f->value.excess = "names of groups above 4 KiB";
+    } else if (f->kind == RDB_SET && part->time_ms != 0) {
+        f->value.excess = "sets whose members expire";
     } else if (f->cb != NULL) {
         return f->cb(f->ctx, part);
     }
     return true;
 }
 
+static bool precedes_expiry_of_keydb(struct redis_input *in)
+{
+    /* OP_FACT and its name, which is too short to be compressed. */
+    struct bytes fact = bytes_of("\xfa\x13keydb-subexpire-key");
+    return bytes_starts(redis_input_peek_some(in, fact.size), fact);
+}
+
 void rdb_file_parts(struct rdb_file *r, struct rdb_key *key, rdb_part_cb *cb,
                     void *ctx)
 {
-    struct filter f = {.cb = cb, .ctx = ctx};
+    struct filter f = {
+        .kind = rdb_value_kind(r->unread_type), .cb = cb, .ctx = ctx};
     f.value = (struct rdb_value){.reader = &r->reader,
                                  .element_bytes_max = STORE_VALUE_MAX,
                                  .packed_bytes_max = STRING_BYTES_MAX,
@@ -92,8 +108,10 @@ void rdb_file_parts(struct rdb_file *r, struct rdb_key *key, rdb_part_cb *cb,
         skipped_add(r->skipped, "idempotent producers", r->reader.n_producers);
         r->reader.n_producers = 0;
     }
+    if (!has_failed(r) && precedes_expiry_of_keydb(r->in)) {
+        f.value.excess = "keys with EXPIREMEMBER of KeyDB";
+    }
     key->excess = key->excess != NULL ? key->excess : f.value.excess;
-    (void)has_failed(r);
 }
 
 /* Skip to the operation that ends the file, so that the checksum can tell an
@@ -118,9 +136,9 @@ static void skip_foreign(struct rdb_file *r, uint8_t type,
     char shown[80];
     if (key == NULL) {
         err_set(why, ERR_VERSION,
-                "cannot read operation %u, nor any key after it: it is damaged "
-                "or newer than this program; ",
-                type);
+                "cannot read operation %u, nor any key after it: %s; ", type,
+                r->is_dragonfly ? "it is an unknown extension of Dragonfly"
+                                : "it is damaged or newer than this program");
     } else {
         err_set(why, ERR_VERSION,
                 "cannot read key '%s' of database %" PRIu64
@@ -139,10 +157,18 @@ static void skip_foreign(struct rdb_file *r, uint8_t type,
 
 /* ---- operations ---- */
 
+/* Its older releases do not name themselves. */
+static bool may_be_of_dragonfly(const struct rdb_file *r)
+{
+    return r->is_dragonfly || r->version == DRAGONFLY_VERSION;
+}
+
 /* Returns whether the key could be read. */
 static bool take_key(struct rdb_file *r, uint8_t type, struct rdb_key *key)
 {
-    unsigned own = r->is_valkey ? rdb_valkey_type(type) : type;
+    unsigned own = r->is_valkey             ? rdb_valkey_type(type)
+                   : may_be_of_dragonfly(r) ? rdb_dragonfly_type(type)
+                                            : type;
     *key = r->next;
     r->next.expire_at_ms = 0;
     if (!rdb_reader_string(&r->reader, STORE_KEY_MAX, &r->key, &key->key)) {
@@ -155,6 +181,9 @@ static bool take_key(struct rdb_file *r, uint8_t type, struct rdb_key *key)
     } else if (type == MODULE_2) {
         rdb_reader_skip(&r->reader, "lm");
         key->excess = "values of modules";
+    } else if (own == DRAGONFLY_JSON) {
+        rdb_reader_skip(&r->reader, "s");
+        key->excess = "JSON values of Dragonfly";
     } else if (type != RDB_STRING) {
         skip_foreign(r, type, key);
         return false;
@@ -182,6 +211,28 @@ static void check_end(struct rdb_file *r)
     uint64_t stored = rdb_reader_uint(&r->reader, 8);
     if (!in->failed && stored != 0 && stored != computed) {
         redis_input_fail(in, "wrong checksum: the file is damaged");
+    }
+}
+
+static void take_fact(struct rdb_file *r)
+{
+    struct bytes name;
+    (void)rdb_reader_string(&r->reader, FACT_NAME_MAX, &r->fact, &name);
+    rdb_reader_skip(&r->reader, "s");
+    r->is_dragonfly |= bytes_is(name, "df-ver");
+    if (may_be_of_dragonfly(r) &&
+        (bytes_is(name, "shard-id") || bytes_is(name, "shard-count"))) {
+        redis_input_fail(r->in, "this is only one file of a snapshot of "
+                                "Dragonfly; save all keys with SAVE RDB");
+    }
+}
+
+/* Whether the next key may be evicted, and its flags for Memcached. */
+static void skip_key_flags(struct rdb_file *r)
+{
+    if ((rdb_reader_uint(&r->reader, 4) & KEY_HAS_MEMCACHED_FLAGS) != 0) {
+        rdb_reader_skip(&r->reader, "4");
+        skipped_count(r->skipped, "flags of Memcached");
     }
 }
 
@@ -226,7 +277,7 @@ static bool take_operation(struct rdb_file *r, struct rdb_key *key)
         redis_input_skip(in, 1);
         break;
     case OP_FACT:
-        rdb_reader_skip(&r->reader, "ss");
+        take_fact(r);
         break;
     case OP_SIZES:
         rdb_reader_skip(&r->reader, "ll");
@@ -250,7 +301,11 @@ static bool take_operation(struct rdb_file *r, struct rdb_key *key)
         if (op < OP_FIRST) {
             return take_key(r, op, key);
         }
-        skip_foreign(r, op, NULL);
+        if (op == OP_KEY_FLAGS && may_be_of_dragonfly(r)) {
+            skip_key_flags(r);
+        } else {
+            skip_foreign(r, op, NULL);
+        }
     }
     return false;
 }
@@ -313,6 +368,7 @@ void rdb_file_close(struct rdb_file *r)
 {
     free(r->key.data);
     free(r->value.data);
+    free(r->fact.data);
     memset(r, 0, sizeof(*r));
 }
 

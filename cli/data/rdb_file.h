@@ -1,4 +1,4 @@
-/* Reads the keys of an RDB file of Redis or Valkey.
+/* Reads the keys of an RDB file of Redis, Valkey, KeyDB or Dragonfly.
  *
  * "REDIS" and a version of 4 digits, or "VALKEY" and 3; then operations, each a
  * byte: keys with an expiry, a type and a value, and facts about the file; then
@@ -6,7 +6,11 @@
  * computed it. Values of modules are skipped without decoding them.
  *
  * Any version is read, because a new layout gets a new type or operation. An
- * unknown one is an error, because its end cannot be found. */
+ * unknown one is an error, because its end cannot be found.
+ *
+ * KeyDB and Dragonfly write "REDIS0009". Redis has no type above 15 in that
+ * version, so those from 22 on are Dragonfly's, which reads them likewise.
+ * KeyDB writes the expiry of elements as facts after their key. */
 #ifndef CLI_DATA_RDB_FILE_H
 #define CLI_DATA_RDB_FILE_H
 
@@ -29,10 +33,11 @@ struct rdb_file {
     unsigned version;
     unsigned unread_type; /* of the last key, if its parts follow; else 0 */
     bool is_valkey;
+    bool is_dragonfly; /* a fact of the file says so */
     bool at_end;
     bool may_end_early;  /* set by the owner: an unknown type is no error */
     struct rdb_key next; /* database and expiry of the next key */
-    struct rdb_text key, value;
+    struct rdb_text key, value, fact;
 };
 
 /* Whether a file with these first bytes is an RDB file, and no text whose first

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "util/ascii.h"
 #include "util/err.h"
 #include "node/rdb/rdb_value_private.h"
 
@@ -14,6 +15,7 @@ enum {
     SCORE_TEXT_MAX = 255,
     /* Parsing a score takes at most as long as copying this many bytes. */
     SCORE_WORK_BYTES = 4096,
+    DRAGONFLY_EPOCH_S = 1675209600,
     NODE_PLAIN = 1, /* a quicklist node that holds one large element */
     NODE_PACKED = 2
 };
@@ -23,7 +25,8 @@ const char rdb_value_too_large[] = "elements above the size limit";
 /* The RDB types of collections. `fields` lists what is stored for each element:
  *   n name   v value   d score as text   b score in binary
  *   e expiry, 0 for none   E expiry in 8 bytes, -1 for none
- *   r expiry minus the earliest expiry of the hash, plus 1; 0 for none */
+ *   r expiry minus the earliest expiry of the hash, plus 1; 0 for none
+ *   s expiry as text, in seconds since DRAGONFLY_EPOCH_S; -1 for none */
 static const struct encoding {
     unsigned type;
     enum rdb_kind kind;
@@ -58,13 +61,15 @@ static const struct encoding {
     {26, RDB_STREAM, "", RDB_LISTPACK, 4},
     {27, RDB_STREAM, "", RDB_LISTPACK, 5},
     {RDB_TYPE_VALKEY_HASH, RDB_HASH, "nvE", RDB_UNPACKED, 0},
+    {RDB_TYPES_OF_DRAGONFLY + 31, RDB_HASH, "nvs", RDB_UNPACKED, 0},
+    {RDB_TYPES_OF_DRAGONFLY + 32, RDB_SET, "ns", RDB_UNPACKED, 0},
 };
 
 struct elements {
     struct rdb_value *value;
     const struct encoding *encoding;
     uint64_t earliest_ms;
-    struct rdb_text texts[2];
+    struct rdb_text texts[3];
     /* All elements set the same fields, so it is zeroed only once. */
     struct rdb_part part;
 };
@@ -182,6 +187,19 @@ static double take_text_score(struct rdb_value *v)
                        (struct bytes){rdb_reader_take(v->reader, size), size});
 }
 
+static uint64_t take_text_expiry(struct rdb_value *v, struct rdb_text *space)
+{
+    struct bytes text = rdb_value_string(v, space);
+    uint64_t s = 0;
+
+    return !bytes_is(text, "-1") &&
+                   rdb_value_require(
+                       v, ascii_parse_digits(text, &s) && s <= UINT32_MAX,
+                       "invalid expiry")
+               ? (DRAGONFLY_EPOCH_S + s) * 1000
+               : 0;
+}
+
 static void emit_element(struct rdb_value *v, const struct rdb_part *part)
 {
     if (rdb_value_require(v, !isnan(part->score), "a score is not a number")) {
@@ -208,6 +226,9 @@ static void read_unpacked(struct elements *e)
         case 'b':
             n = rdb_reader_uint(v->reader, 8);
             memcpy(&e->part.score, &n, sizeof n);
+            break;
+        case 's':
+            e->part.time_ms = take_text_expiry(v, &e->texts[2]);
             break;
         case 'E':
             n = rdb_reader_uint(v->reader, 8);
@@ -292,5 +313,6 @@ int rdb_value_read(struct rdb_value *v, unsigned type)
     }
     free(e.texts[0].data);
     free(e.texts[1].data);
+    free(e.texts[2].data);
     return v->reader->status;
 }

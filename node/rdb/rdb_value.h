@@ -1,6 +1,6 @@
 /* Decodes a hash, list, set, sorted set or stream from any RDB encoding of
- * Redis up to version 8, or of Valkey. It passes the value to a callback in
- * parts, such as one element or one stream entry.
+ * Redis up to version 8, of Valkey, or of Dragonfly. It passes the value to a
+ * callback in parts, such as one element or one stream entry.
  *
  * It needs memory for the largest string of the encoding, and 32 bytes for each
  * pending entry of a group. It does not detect a field or member that occurs
@@ -33,6 +33,15 @@ static inline unsigned rdb_valkey_type(uint8_t type)
     return type >= RDB_TYPE_VALKEY_HASH - 256 ? 256u + type : type;
 }
 
+/* The same for a file of Dragonfly, which shares the type 22 with Valkey. */
+enum { RDB_TYPES_OF_DRAGONFLY = 512 };
+static inline unsigned rdb_dragonfly_type(uint8_t type)
+{
+    return type > RDB_TYPE_VALKEY_HASH - 256
+               ? (unsigned)RDB_TYPES_OF_DRAGONFLY + type
+               : rdb_valkey_type(type);
+}
+
 /* Flags of an entry in a listpack of a stream. */
 enum { RDB_ENTRY_DELETED = 1, RDB_ENTRY_SAME_FIELDS = 2 };
 
@@ -51,7 +60,8 @@ static inline bool rdb_id_less(struct rdb_id a, struct rdb_id b)
  * its pending entries. */
 enum rdb_part_kind {
     /* A hash has `name` and `value`, and the field's expiry in time_ms. A
-     * sorted set has `name` and `score`. A list or set has only `name`. */
+     * sorted set has `name` and `score`. A list or set has only `name`, but a
+     * set of Dragonfly also time_ms. */
     RDB_PART_ELEMENT,
     RDB_PART_ENTRY, /* an entry of a stream; has `id` and `pairs` */
     /* `id` is the stream's last id, and `count` the number of entries ever

@@ -38,6 +38,14 @@ def string(key, value):
                             for s in (key, value))
 
 
+def texts(*words):
+    return b''.join(bytes([len(word)]) + word for word in words)
+
+
+def fact(name, value):
+    return b'\xfa' + texts(name, value)
+
+
 def select(db):
     return bytes([0xfe, db])
 
@@ -437,6 +445,43 @@ class Import(unittest.TestCase):
         for magic in b'REDIS0017', b'REDIS0018', b'VALKEY082':
             self.check(rdb(string(b'a', b'1'), string(b'b', b'2'), magic=magic), BOTH)
             self.check(rdb(string(b'a', b'1'), magic=magic) + commands('SET b 2'), BOTH)
+
+    def test_fields_of_dragonfly_keep_their_expiry(self):
+        end_s = 4000000000
+        since_2023 = end_s - 1675209600
+        # Each layout of a field's expiry, with its type: none, then end_s.
+        for kind, never, end in (
+                (22, struct.pack('<q', -1), struct.pack('<q', end_s * 1000)),
+                (31, b'\xc0\xff', texts(b'%d' % since_2023))):
+            value = (bytes([kind]) + texts(b'h') + b'\2' + texts(b'a', b'1') + never +
+                     texts(b'b', b'2') + end)
+            sticky, with_flags = b'\xdc\1\0\0\0', b'\xdc\2\0\0\0\7\0\0\0'
+            members = b'\x20' + texts(b's') + b'\1' + texts(b'm') + b'\xc0\xff'
+            for name in fact(b'df-ver', b'v1.40.0'), b'':
+                self.node.flushall()
+                code, text = self.load(rdb(name, sticky, value, members, with_flags,
+                                           string(b'k', b'v'), magic=b'REDIS0009'))
+                self.assertEqual((code, text), (0, 'import skipped flags of Memcached: 1\n'))
+                self.assertEqual(self.node.execute_command('HEXPIRETIME h FIELDS 2 a b'),
+                                 [-1, end_s])
+                self.assertEqual((self.node.smembers('s'), self.node.get('k')), ({b'm'}, b'v'))
+
+    def test_losses_of_keydb_and_dragonfly_are_named(self):
+        expiry = fact(b'keydb-subexpire-key', b'm') + fact(b'keydb-subexpire-when', b'4' * 13)
+        for value, cause in (
+                (b'\4' + texts(b'k') + b'\1' + texts(b'm', b'1') + expiry, 'EXPIREMEMBER'),
+                (b'\2' + texts(b'k') + b'\1' + texts(b'm') + expiry, 'EXPIREMEMBER'),
+                (b'\x20' + texts(b'k') + b'\1' + texts(b'm', b'2000000000'), 'members expire'),
+                (b'\x1e' + texts(b'k', b'{}'), 'JSON')):
+            data = rdb(fact(b'mvcc-tstamp', b'1'), string(b'a', b'1'), value, string(b'b', b'2'),
+                       magic=b'REDIS0009')
+            for content in data, data + commands('SET b 2'):
+                self.node.flushall()
+                self.check_refused(content, f"{cause}.*key 'k'.*--partial", piped=False)
+                self.assertEqual((self.load(content, '--partial')[0], self.keys()), (0, BOTH))
+        self.node.flushall()
+        for part, cause in ((fact(b'shard-count', b'2'), 'SAVE RDB'), (b'\xca', 'of Dragonfly')):
+            self.check_refused(rdb(fact(b'df-ver', b'v1.40.0'), part, magic=b'REDIS0009'), cause)
 
     def test_unknown_command_names_its_key(self):
         self.check_refused(commands('SELECT 0', 'ARSET row 0 x'), "key 'row'")
