@@ -131,10 +131,9 @@ services:
       - node2:/nodes/2
       - node3:/nodes/3
       - /var/tmp  # for the download of a backup
-      - /etc/localtime:/etc/localtime:ro  # the zone of a time such as --at 12:41
     environment:
       <<: *environment
-      TZ:  # replaces that zone, if the shell or .env has it
+      TZ:  # the zone of a time such as --at 12:41; scripts/cluster sets it
       RCLONE_CONFIG: /files/secrets/rclone.conf
       # `run --rm` deletes /tmp and /var/tmp, so refuse backups and exports there.
       CONCORDCTL_EPHEMERAL: "yes"

@@ -122,6 +122,22 @@ compose_avoid_taken_port() {
     fi
 }
 
+# Give the cli service the user's time zone; Docker may run on another machine. A container
+# cannot read a file of this one, so TZ gets the name of that file, or else the rule in its
+# last line (RFC 8536, 3.3). Without a zone, concordctl refuses a local time.
+compose_export_zone() {
+    [ -n "${TZ+set}" ] || ! grep -qsE '^ *(export +)?TZ *=' .env || return 0
+    zone=${TZ-/etc/localtime}
+    zone=${zone#:}
+    case $zone in /*) [ -f "$zone" ] || return 0 ;; *) return 0 ;; esac
+    zone=$(readlink -f "$zone" 2>/dev/null || echo "$zone")
+    case $zone in
+    */zoneinfo/*) zone=${zone##*/zoneinfo/} && zone=${zone#posix/} ;;
+    *) zone=$(tail -n 1 "$zone" | LC_ALL=C grep -ax '[A-Za-z<][A-Za-z0-9<>+:,./-]*') || return 0 ;;
+    esac
+    export TZ="$zone"
+}
+
 # Print the name of an image of the Debian $1: the official one or, without a registry,
 # that of scripts/base-image.
 debian_image() {

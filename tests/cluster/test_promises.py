@@ -3,7 +3,9 @@
 
 Arguments: concordctl, concordkv. The gateway is in the folder of concordkv."""
 import json
+import os
 import re
+import shutil
 import subprocess
 import tempfile
 import unittest
@@ -239,6 +241,32 @@ class SetUp(unittest.TestCase):
             chosen = subprocess.check_output(['sh', '-euc', script, 'sh', running, wanted],
                                              cwd=Path(__file__).parents[2])
             self.assertEqual(int(chosen), port)
+
+    def test_compose_gets_the_zone_of_the_user_not_of_dockers_machine(self):
+        root = Path(__file__).resolve().parents[2]
+        for file in root.glob('docker-compose*.yml'):
+            self.assertNotIn('/etc/localtime', file.read_text())
+        folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        shutil.copytree(root / 'scripts', folder / 'scripts')
+        (folder / 'docker').write_text('#!/bin/sh\necho "${TZ-none}"\n')
+        (folder / 'docker').chmod(0o755)
+        rule = 'CET-1CEST,M3.5.0,M10.5.0/3'
+        (folder / 'zoneinfo/Europe').mkdir(parents=True)
+        for name in 'copy', 'zoneinfo/Europe/Berlin':
+            (folder / name).write_bytes(b'TZif2\0\xff\n%s\n' % rule.encode())
+        (folder / 'link').symlink_to('zoneinfo/Europe/Berlin')
+
+        def passed(**env):
+            return subprocess.check_output(
+                [folder / 'scripts/cluster', 'config'], text=True,
+                env={'PATH': f'{folder}:{os.environ["PATH"]}', **env}).strip()
+
+        for given, wanted in ((f':{folder}/link', 'Europe/Berlin'), (f'{folder}/copy', rule),
+                              ('Asia/Tokyo', 'Asia/Tokyo'), (f'{folder}/no', f'{folder}/no')):
+            self.assertEqual(passed(TZ=given), wanted)
+        self.assertEqual(passed(), passed(TZ='/etc/localtime').replace('/etc/localtime', 'none'))
+        (folder / '.env').write_text('TZ=Asia/Tokyo\n')
+        self.assertEqual(passed(), 'none')  # the shell's variable would override that file
 
 
 class Timeout(Case):

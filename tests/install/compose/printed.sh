@@ -149,8 +149,12 @@ test_local_time_has_the_users_zone() {
     set -- inspect log /nodes/1 --until "$(TZ=EST5 date '+%F %T')"
     ok env TZ=America/Panama scripts/cluster cli "$@"
     said greeting
-    ok compose run --rm -T --entrypoint cksum cli /etc/localtime
-    said "$(cksum </etc/localtime)"
+    printf 'TZif2\nEST5\n' >zone
+    ok env "TZ=:$PWD/zone" scripts/cluster cli "$@"
+    said greeting
+    rm zone
+    refused env -u TZ sh -c '. scripts/internal/compose.sh && compose run --rm -T cli "$@"' sh "$@"
+    said 'add an offset'
     refused docker run --rm --entrypoint concordctl "$CONCORDKV_BASE" "$@"
     said 'add an offset'
 }
