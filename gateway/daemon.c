@@ -237,6 +237,23 @@ static void close_all(struct daemon *d)
     (void)uv_loop_close(&d->loop);
 }
 
+/* The fields have the names and units of a node's. */
+static void describe(struct buffer *out)
+{
+    uv_rusage_t usage = {0};
+    size_t rss = 0;
+
+    (void)uv_getrusage(&usage);
+    (void)uv_resident_set_memory(&rss);
+    buffer_printf(out,
+                  "# Gateway\r\nused_cpu_user:%ld.%06ld\r\n"
+                  "used_cpu_sys:%ld.%06ld\r\nused_memory_rss:%zu\r\n"
+                  "used_memory_peak:%zu\r\n",
+                  usage.ru_utime.tv_sec, usage.ru_utime.tv_usec,
+                  usage.ru_stime.tv_sec, usage.ru_stime.tv_usec, rss,
+                  (size_t)usage.ru_maxrss * 1024);
+}
+
 int daemon_run(const struct options *options, struct err_info *info)
 {
     static struct daemon daemon;
@@ -252,7 +269,8 @@ int daemon_run(const struct options *options, struct err_info *info)
         .disconnect = uplink_disconnect,
         .send = uplink_send,
         .serve = clients_serve,
-        .write = clients_write};
+        .write = clients_write,
+        .describe = describe};
     const struct gateway_options logic = {
         .wait_ms = options->wait_ms,
         .memory_max = options->memory_max,

@@ -42,6 +42,8 @@ struct gateway_io {
     /* Called before serve, to write the output of up to GATEWAY_WRITES_MAX
      * clients together. It must close none. May be NULL. */
     void (*write)(void *const *caller_ctxs, unsigned n);
+    /* Append the section that `INFO gateway` shows. May be NULL. */
+    void (*describe)(struct buffer *out);
 };
 
 struct gateway_passwords {
