@@ -1,5 +1,6 @@
 /* The report of a check as text and as JSON; see check.h. */
 #include <inttypes.h>
+#include <stdlib.h>
 
 #include "bench/check/check.h"
 
@@ -168,6 +169,34 @@ void check_print(const struct history *h, const struct check_report *report,
     }
 }
 
+/* Print the member "text", so that one check serves a program and a person. */
+static void print_text_member(const struct history *h,
+                              const struct check_report *report,
+                              bool with_exact, FILE *out)
+{
+    char *text = NULL;
+    size_t size = 0;
+    FILE *f = open_memstream(&text, &size);
+
+    if (f == NULL) {
+        return;
+    }
+    check_print(h, report, with_exact, f);
+    if (fclose(f) == 0) {
+        fputs(",\"text\":\"", out);
+        for (size_t i = 0; i < size; i++) {
+            unsigned char c = (unsigned char)text[i];
+            if (c < ' ' || c > '~' || c == '"' || c == '\\') {
+                fprintf(out, "\\u%04x", c);
+            } else {
+                fputc(c, out);
+            }
+        }
+        fputc('"', out);
+    }
+    free(text);
+}
+
 void check_print_json(const struct history *h,
                       const struct check_report *report, bool with_exact,
                       FILE *out)
@@ -205,5 +234,6 @@ void check_print_json(const struct history *h,
                 check_is_exact(h, report) ? "true" : "false",
                 report->n_increments, report->n_counted);
     }
+    print_text_member(h, report, with_exact, out);
     fputs("}\n", out);
 }

@@ -400,6 +400,24 @@ static void draw_faults(const struct chart *c, const struct row *row, FILE *out)
     }
 }
 
+/* Draw each outage to scale, but wide enough to be seen. */
+static void draw_outages(const struct chart *c, const struct row *row,
+                         FILE *out)
+{
+    const struct report_gaps *g = report_outages(c->report);
+    for (unsigned i = row->first_fault; i < row->first_fault + row->n_faults;
+         i++) {
+        uint64_t end = g->outage_end[i];
+        double from = fmax(x_of(row, seconds_of(c, end - g->outage[i])), LEFT);
+        double to = fmin(x_of(row, seconds_of(c, end)), WIDTH - RIGHT);
+        if (g->outage[i] > 0) {
+            (void)fprintf(
+                out, "<path class=\"outage\" d=\"M%.1f 0h%.1fV%dH%.1fz\"/>\n",
+                from, fmax(to - from, 1.5), RATE_BOTTOM, from);
+        }
+    }
+}
+
 static void draw_rate(const struct chart *c, const struct row *row, FILE *out)
 {
     (void)fprintf(out, "<path class=\"rate\" d=\"M%d %d", LEFT, RATE_BOTTOM);
@@ -536,8 +554,8 @@ static void draw_logs(const struct chart *c, const struct row *row, FILE *out)
 }
 
 static const char style[] =
-    ".fault{fill:#e5534b;fill-opacity:.18}"
-    ".pointer{stroke:#e5534b;stroke-width:.6}"
+    ".fault{fill:#7a7f87;fill-opacity:.13}.outage{fill:#e5534b}"
+    ".pointer{stroke:#7a7f87;stroke-width:.6}"
     ".name,.key{fill:#e5534b;font-weight:bold}"
     ".rate{fill:#2f81f7;fill-opacity:.7}.cut{fill:#2f81f7}"
     ".p99{stroke:#2f81f7}.p50{stroke:#7a7f87}.log{fill:#8957e5}"
@@ -553,9 +571,6 @@ static void draw_titles(const struct chart *c, int *y, FILE *out)
     const struct report *r = c->report;
     const struct report_gaps *g = report_outages(r);
     unsigned worst = faults_count() > 0 ? report_worst_fault(r) : 0;
-    report_print_heading(r, svg_begin_lines());
-    svg_end_lines(LEFT, y, SVG_PLAIN, out);
-    *y += 6;
     svg_paragraph(LEFT, y, SVG_TITLE, report_verdict(r), out);
     if (faults_count() > 0) {
         (void)fprintf(svg_begin_lines(), "Longest outage: %s (%s)",
@@ -610,6 +625,9 @@ static void draw_results(const struct report *r, int *y, FILE *out)
     report_print_backlog(r, svg_begin_lines());
     svg_end_lines(LEFT, y, SVG_WARNING, out);
     *y += 6;
+    report_print_heading(r, svg_begin_lines());
+    svg_end_lines(LEFT, y, SVG_PLAIN, out);
+    *y += 6;
 }
 
 /* Draw a square of this class, and begin the text to its right. */
@@ -634,9 +652,9 @@ static void draw_legend(const struct chart *c, int *y, FILE *out)
     }
     if (faults_count() > 0) {
         begin_legend("fault", *y += LEGEND_HEIGHT, out);
-        (void)fprintf(out,
-                      "One node is away or impaired. Outage: no client "
-                      "completes a %s</text>\n",
+        (void)fputs("One node is away or impaired</text>\n", out);
+        begin_legend("outage", *y += LEGEND_HEIGHT, out);
+        (void)fprintf(out, "Outage: no client completes a %s</text>\n",
                       c->report->has_writes ? "write" : "read");
     }
     if (c->report->storage->n_snapshots > 0) {
@@ -674,6 +692,7 @@ static void draw_row(const struct chart *c, const struct row *row, int *y,
     draw_faults(c, row, out);
     draw_axes(c, row, out);
     draw_rate(c, row, out);
+    draw_outages(c, row, out);
     draw_cuts(c, row, out);
     if (c->log_max_mib > 0) {
         draw_snapshots(c, row, out);

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "bench/cluster/noise.h"
 #include "bench/cluster/results.h"
 #include "bench/cluster/saved.h"
 #include "bench/cluster/svg.h"
@@ -28,6 +29,11 @@ static struct {
     /* Each measure that any run has, borrowed from the first such run. */
     const struct saved_measure *rows[COMPARE_RUNS_MAX * SAVED_ITEMS_MAX];
     size_t n_rows;
+    /* The measures that are 0 in all runs; they have no row. */
+    const char *zeros[SAVED_ITEMS_MAX];
+    size_t n_zeros;
+    size_t groups[COMPARE_RUNS_MAX]; /* the first run with the same settings */
+    size_t n_groups;
 } comparison;
 
 static char letter_of(size_t run)
@@ -40,6 +46,18 @@ static const struct saved_measure *measure_at(size_t row, size_t run)
     return saved_measure(&comparison.runs[run], comparison.rows[row]->name);
 }
 
+static bool is_zero_in_all(const char *name)
+{
+    for (size_t run = 0; run < comparison.n_runs; run++) {
+        const struct saved_measure *m =
+            saved_measure(&comparison.runs[run], name);
+        if (m == NULL || m->value > 0) {
+            return false;
+        }
+    }
+    return true;
+}
+
 static void find_rows(enum saved_kind kind)
 {
     for (size_t run = 0; run < comparison.n_runs; run++) {
@@ -50,43 +68,91 @@ static void find_rows(enum saved_kind kind)
                 is_new = saved_measure(&comparison.runs[k],
                                        s->measures[i].name) == NULL;
             }
-            if (is_new) {
+            if (is_new && is_zero_in_all(s->measures[i].name)) {
+                comparison.zeros[comparison.n_zeros++] = s->measures[i].name;
+            } else if (is_new) {
                 comparison.rows[comparison.n_rows++] = &s->measures[i];
             }
         }
     }
 }
 
-/* The spread of a run at the scale of a lower value. Otherwise a slow run that
- * varies by its own size would not differ from any fast one. */
-static double spread_at(const struct saved_measure *m, double lower)
+/* Whether b has each setting of a, with the same value. */
+static bool has_settings_of(const struct saved *a, const struct saved *b)
 {
-    return m->value > lower ? m->spread * lower / m->value : m->spread;
+    for (size_t i = 0; i < a->n_settings; i++) {
+        const struct saved_setting *own = saved_setting(b, a->settings[i].name);
+        if (own == NULL || strcmp(own->value, a->settings[i].value) != 0) {
+            return false;
+        }
+    }
+    return true;
 }
 
-/* Write a value and its difference from that of the first run; returns out. */
+/* Returns the number of groups. */
+static size_t find_groups(void)
+{
+    const struct saved *runs = comparison.runs;
+    size_t n_groups = 0;
+    for (size_t run = 0; run < comparison.n_runs; run++) {
+        size_t first = 0;
+        while (!has_settings_of(&runs[first], &runs[run]) ||
+               !has_settings_of(&runs[run], &runs[first])) {
+            first++;
+        }
+        comparison.groups[run] = first;
+        n_groups += first == run;
+    }
+    return n_groups;
+}
+
+static struct noise_group group_at(size_t row, size_t group)
+{
+    struct noise_group g = {0};
+    for (size_t run = 0; run < comparison.n_runs; run++) {
+        if (comparison.groups[run] == group && measure_at(row, run) != NULL) {
+            g.items[g.n++] = measure_at(row, run);
+        }
+    }
+    return g;
+}
+
+/* Judge a group against the first. */
+static enum noise_verdict judge(size_t row, size_t group)
+{
+    struct noise_group first = group_at(row, 0), own = group_at(row, group);
+    return group == 0 || first.n == 0 || own.n == 0 ? NOISE_WITHIN
+                                                    : noise_judge(&first, &own);
+}
+
+static int decimals_of(size_t row)
+{
+    static const int decimals[] = {[SAVED_LATENCY] = 2,
+                                   [SAVED_OUTAGE] = 1,
+                                   [SAVED_USAGE] = 1,
+                                   [SAVED_COUNT] = 0};
+    return decimals[comparison.rows[row]->kind];
+}
+
+/* Write a value and its difference from the first group; returns out. */
 static const char *cell_at(size_t row, size_t run, char out[CELL_MAX])
 {
-    static const int decimals[] = {
-        [SAVED_LATENCY] = 2, [SAVED_OUTAGE] = 1, [SAVED_COUNT] = 0};
     const struct saved_measure *m = measure_at(row, run);
-    const struct saved_measure *first = measure_at(row, 0);
+    struct noise_group first = group_at(row, 0);
     if (m == NULL) {
         return "-";
     }
     size_t n =
-        (size_t)snprintf(out, CELL_MAX, "%.*f", decimals[m->kind], m->value);
-    if (run == 0 || first == NULL || m->kind == SAVED_COUNT) {
+        (size_t)snprintf(out, CELL_MAX, "%.*f", decimals_of(row), m->value);
+    if (comparison.groups[run] == 0 || first.n == 0 || m->kind == SAVED_COUNT) {
         return out;
     }
-    double lower = fmin(m->value, first->value);
-    if (fabs(m->value - first->value) <=
-        fmax(spread_at(m, lower), spread_at(first, lower))) {
+    enum noise_verdict verdict = judge(row, comparison.groups[run]);
+    if (verdict == NOISE_WITHIN) {
         (void)snprintf(out + n, CELL_MAX - n, " (noise)");
-    } else if (first->value > 0) {
-        double ratio = m->value / first->value;
-        const char *doubt =
-            m->is_spread_reliable || first->is_spread_reliable ? "" : "?";
+    } else if (noise_mean(&first) > 0) {
+        double ratio = m->value / noise_mean(&first);
+        const char *doubt = verdict == NOISE_UNKNOWN ? "?" : "";
         if (ratio >= 2) {
             (void)snprintf(out + n, CELL_MAX - n, " (%.1fx%s)", ratio, doubt);
         } else {
@@ -95,6 +161,92 @@ static const char *cell_at(size_t row, size_t run, char out[CELL_MAX])
         }
     }
     return out;
+}
+
+/* ---- conclusion ---- */
+
+/* Print "B", or "B/D/F" for repeats. */
+static void print_group(size_t group, FILE *out)
+{
+    for (size_t run = group; run < comparison.n_runs; run++) {
+        if (comparison.groups[run] == group) {
+            (void)fprintf(out, "%s%c", run > group ? "/" : "", letter_of(run));
+        }
+    }
+}
+
+/* Print "p99 latency (3.10 against 9.00 ms)" for the row "p99 latency, ms". */
+static void print_difference(size_t row, size_t group, FILE *out)
+{
+    struct noise_group first = group_at(row, 0), own = group_at(row, group);
+    const char *name = comparison.rows[row]->name, *comma = strrchr(name, ',');
+    (void)fprintf(out, "%.*s (%.*f against %.*f%s)",
+                  (int)(comma != NULL ? (size_t)(comma - name) : strlen(name)),
+                  name, decimals_of(row), noise_mean(&own), decimals_of(row),
+                  noise_mean(&first), comma != NULL ? comma + 1 : "");
+}
+
+/* Returns whether a group differs from the first. */
+static bool print_differences(FILE *out)
+{
+    bool has_any = false;
+    for (size_t group = 1; group < comparison.n_runs; group++) {
+        bool has_own = false;
+        for (size_t row = 0; row < comparison.n_rows; row++) {
+            if (judge(row, group) != NOISE_BEYOND) {
+                continue;
+            }
+            (void)fputs(has_own   ? ", "
+                        : has_any ? "; "
+                                  : "Beyond the noise, ",
+                        out);
+            if (!has_own) {
+                print_group(group, out);
+                (void)fputs(" differs from ", out);
+                print_group(0, out);
+                (void)fputs(" in ", out);
+            }
+            print_difference(row, group, out);
+            has_own = has_any = true;
+        }
+    }
+    return has_any;
+}
+
+static bool any_cell_has(const char *text)
+{
+    char cell[CELL_MAX];
+    for (size_t row = 0; row < comparison.n_rows; row++) {
+        for (size_t run = 0; run < comparison.n_runs; run++) {
+            if (strstr(cell_at(row, run, cell), text) != NULL) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+/* Print one sentence. A check that has not passed is never noise. */
+static void print_conclusion(FILE *out)
+{
+    if (comparison.n_groups == 1) {
+        (void)fputs("The runs are repeats of the same settings, so their "
+                    "differences count as noise",
+                    out);
+    } else if (!print_differences(out)) {
+        (void)fputs(any_cell_has("?")
+                        ? "No difference is certain; repeat each run to decide "
+                          "those with a ?"
+                        : "Nothing differs beyond the noise",
+                    out);
+    }
+    for (size_t run = 0; run < comparison.n_runs; run++) {
+        if (strcmp(comparison.runs[run].check, "passed") != 0) {
+            (void)fprintf(out, "; check of %c: %s", letter_of(run),
+                          comparison.runs[run].check);
+        }
+    }
+    (void)fputs(".\n", out);
 }
 
 /* ---- text ---- */
@@ -167,39 +319,38 @@ static void print_settings(FILE *out)
         }
     }
     if (head[0] != '\0') {
-        (void)fputs("The reports record the same settings.\n", out);
+        (void)fputs(comparison.n_groups == 1
+                        ? "The reports record the same settings.\n"
+                        : "Some reports lack settings that others record, so "
+                          "these may differ.\n",
+                    out);
     }
-}
-
-static bool any_cell_has(const char *text)
-{
-    char cell[CELL_MAX];
-    for (size_t row = 0; row < comparison.n_rows; row++) {
-        for (size_t run = 0; run < comparison.n_runs; run++) {
-            if (strstr(cell_at(row, run, cell), text) != NULL) {
-                return true;
-            }
-        }
-    }
-    return false;
 }
 
 static void print_notes(FILE *out)
 {
-    (void)fputs("An outage is the median of its faults. Differences are from "
-                "run A.\n",
-                out);
+    for (size_t i = 0; i < comparison.n_zeros; i++) {
+        (void)fprintf(out, "%s%s%s", i == 0 ? "0 in all runs: " : ", ",
+                      comparison.zeros[i],
+                      i + 1 == comparison.n_zeros ? ".\n" : "");
+    }
+    (void)fputs("An outage is the median of its faults.", out);
+    if (comparison.n_groups > 1) {
+        (void)fputs(" Differences are from ", out);
+        print_group(0, out);
+        (void)fputs(".", out);
+    }
+    (void)fputc('\n', out);
     if (any_cell_has("noise")) {
-        (void)fputs("noise: the seconds or the faults of one run vary by as "
-                    "much as the runs differ.\n",
+        (void)fputs("noise: repeats, or the seconds or faults of one run, can "
+                    "vary by as much.\n",
                     out);
     }
     if (any_cell_has("?")) {
-        (void)fputs("?: the noise is unknown; repeat the fault, or measure "
-                    "for longer.\n",
+        (void)fputs("?: the noise is unknown; measure each setting three "
+                    "times, and compare all runs.\n",
                     out);
     }
-    print_settings(out);
 }
 
 static int wider(int width, const char *text)
@@ -211,6 +362,8 @@ static void print_table(FILE *out)
 {
     int widths[COMPARE_RUNS_MAX], first = 0;
     char cell[CELL_MAX];
+    print_conclusion(out);
+    (void)fputc('\n', out);
     for (size_t run = 0; run < comparison.n_runs; run++) {
         (void)fprintf(out, "%c: %s\n", letter_of(run),
                       comparison.runs[run].folder);
@@ -236,13 +389,18 @@ static void print_table(FILE *out)
     }
     (void)fputs("\n\n", out);
     print_notes(out);
+    print_settings(out);
 }
 
 /* ---- chart ---- */
 
 static const char *class_of(size_t run)
 {
-    return classes[run % (sizeof classes / sizeof *classes)];
+    size_t color = 0; /* repeats share one */
+    for (size_t i = 0; i < comparison.groups[run]; i++) {
+        color += comparison.groups[i] == i;
+    }
+    return classes[color % (sizeof classes / sizeof *classes)];
 }
 
 static void draw_runs(struct svg *s)
@@ -297,8 +455,12 @@ static void draw_chart(FILE *file)
 {
     struct svg s;
     svg_open(&s);
-    svg_paragraph(LEFT, &s.y, SVG_TITLE, "Comparison of runs", s.out);
+    print_conclusion(svg_begin_lines());
+    svg_end_lines(LEFT, &s.y, SVG_TITLE, s.out);
+    s.y += 6;
     draw_runs(&s);
+    print_settings(svg_begin_lines());
+    svg_end_lines(LEFT, &s.y, SVG_PLAIN, s.out);
     for (size_t row = 0; row < comparison.n_rows; row += 2) {
         int top = s.y + 10;
         s.y = draw_panel(row, LEFT, top, s.out);
@@ -325,6 +487,7 @@ void compare_runs(char *const *folders, size_t n, const char *out)
     for (size_t i = 0; i < n; i++) {
         saved_read(&comparison.runs[i], folders[i]);
     }
+    comparison.n_groups = find_groups();
     for (enum saved_kind kind = SAVED_RATE; kind <= SAVED_COUNT; kind++) {
         find_rows(kind);
     }

@@ -1,5 +1,6 @@
 /* --compare: one table and one chart for the reports of several runs. The runs
- * are called A, B, ..., and each is compared with the first. */
+ * are called A, B, ..., and each is compared with the first. Runs with equal
+ * settings are repeats: they form a group, and their differences are noise. */
 #ifndef BENCH_CLUSTER_COMPARE_H
 #define BENCH_CLUSTER_COMPARE_H
 

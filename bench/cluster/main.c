@@ -143,7 +143,8 @@ static void measure(void)
     /* Space for the requests in flight, the last reads and the empty pops. */
     uint64_t n_reserved =
         2 * (uint64_t)LOAD_CLIENTS_MAX + load_count_keys(&options.load);
-    report.begin = now_ns();
+    report.begin = report.usage.from = now_ns();
+    report.usage.to = NEVER;
     uint64_t end =
         options.duration_ns > 0 ? report.begin + options.duration_ns : NEVER;
     if (is_observing && (!options.is_json || options.until_stopped)) {
@@ -174,7 +175,7 @@ static void measure(void)
             live_note("the history is full, so the run ends");
         }
     }
-    report.end = now_ns();
+    report.end = report.usage.to = now_ns();
     monitor_set_storage(NULL);
     if (clock_take_interrupt() != 0 && !options.until_stopped) {
         failure = "interrupted";
@@ -243,8 +244,9 @@ static void choose_prefix(void)
     key_set_prefix(prefix);
 }
 
-static void start_monitor(enum monitor_question question)
+static void start_monitor(struct monitor_servers servers)
 {
+    enum monitor_question question = servers.question;
     uint64_t limit = now_ns() + 30 * NS_PER_S;
     bool needs_leader = faults_count() > 0 || options.load.leader_only;
     bool is_observing = options.cluster == NULL;
@@ -260,8 +262,11 @@ static void start_monitor(enum monitor_question question)
         die("cannot find the leader: the nodes refuse INFO and ROLE");
     }
     report.is_watched = is_observing;
-    monitor_open((unsigned)options.nodes.n_items,
-                 is_observing ? question : MONITOR_ROLE);
+    monitor_open((unsigned)options.nodes.n_items, servers,
+                 is_observing ? question : MONITOR_ROLE, &report.usage);
+    if (options.load.has_gateway && has_storage) {
+        monitor_add_gateway();
+    }
     while (needs_leader &&
            (options.load.leader_only ? monitor_leader() < 0
                                      : !monitor_has_leader(now_ns()))) {
@@ -277,8 +282,7 @@ static void ask_setup(enum setup_time time, enum monitor_question question)
 {
     report.setup.n_nodes = options.nodes.n_items;
     if (question != MONITOR_NOTHING) {
-        target_ask_setup(&options, &report.setup, time,
-                         question == MONITOR_INFO);
+        target_ask_setup(&options, &report.setup, time, &report.usage);
     }
 }
 
@@ -360,7 +364,7 @@ static int conclude(void)
         chart = results_write(&report, &history);
         failure = report.failure;
     }
-    bool has_passed = report.verdict[0] == '\0' || report.is_valid;
+    bool has_passed = report.verdict.text[0] == '\0' || report.is_valid;
     if (options.is_json) {
         report_print_json(&report, stdout);
         setup_warn(&report.setup, stderr);
@@ -414,10 +418,14 @@ int main(int argc, char **argv)
     }
     link_setup(&options.nodes, &options.gateway.items[0],
                options.is_gateway_plain, options.db);
-    enum monitor_question question = target_greet(&options);
+    struct monitor_servers servers = target_greet(&options);
+    enum monitor_question question = servers.question;
+    if (options.out != NULL) {
+        results_warn_of_replacing();
+    }
     has_storage = question == MONITOR_INFO && !options.no_watch;
     ask_setup(SETUP_START, question);
-    start_monitor(question);
+    start_monitor(servers);
     has_keys = options.load.stops_when_full = options.cluster == NULL;
     if (signal(SIGHUP, SIG_IGN) != SIG_IGN) { /* nohup ignores it */
         (void)signal(SIGHUP, hang_up);

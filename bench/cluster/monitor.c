@@ -25,12 +25,16 @@ struct probe {
     uint64_t opened_at, connect_ns; /* when and how fast it connected */
     uint64_t storage_at;            /* when it was last asked for that */
     bool awaits_storage;
+    bool was_replica; /* this process, at its last answer */
 };
 
 static struct {
-    struct probe probes[ENDPOINT_LIST_MAX];
+    struct probe probes[LINK_GATEWAY + 1];
     unsigned n_probes;
     enum monitor_question question;
+    struct monitor_servers servers;
+    bool has_gateway;
+    struct usage *usage;
     uint64_t interval_ns;
     struct storage *storage;
     int spared;
@@ -48,17 +52,35 @@ static unsigned position_of(const struct probe *p)
     return (unsigned)(p - monitor.probes);
 }
 
-/* The time between two questions for the storage; NEVER: there are none. */
+_Static_assert((int)LINK_GATEWAY == (int)USAGE_AT_GATEWAY, "one position");
+
+static bool is_gateway(const struct probe *p)
+{
+    return position_of(p) == LINK_GATEWAY;
+}
+
+static bool is_concordkv(void)
+{
+    return monitor.servers.question == MONITOR_INFO;
+}
+
+/* The time between two questions for the storage and the usage; NEVER: there
+ * are none. A Redis is always asked, because it can evict keys at any time. */
 static uint64_t storage_interval(const struct probe *p)
 {
-    return monitor.storage == NULL || (int)position_of(p) == monitor.spared
-               ? NEVER
-               : storage_interval_ns(monitor.storage, position_of(p));
+    if (!monitor.servers.has_info || (int)position_of(p) == monitor.spared) {
+        return NEVER;
+    }
+    return !is_concordkv() || is_gateway(p) ? STORAGE_INTERVAL_NS
+           : monitor.storage != NULL
+               ? storage_interval_ns(monitor.storage, position_of(p))
+               : NEVER;
 }
 
 static uint64_t interval_of(const struct probe *p)
 {
-    return number_min(monitor.interval_ns, storage_interval(p));
+    return is_gateway(p) ? STORAGE_INTERVAL_NS
+                         : number_min(monitor.interval_ns, storage_interval(p));
 }
 
 static void end_transfer(const char *error)
@@ -111,10 +133,18 @@ static void report_leader(struct probe *p, uint64_t term, unsigned leader,
 static bool take_role(struct probe *p, const redisReply *reply, uint64_t now)
 {
     if (reply->type != REDIS_REPLY_ARRAY || reply->elements == 0 ||
-        reply->element[0]->type != REDIS_REPLY_STRING ||
-        strcmp(reply->element[0]->str, "master") != 0) {
+        reply->element[0]->type != REDIS_REPLY_STRING) {
         return false;
     }
+    if (strcmp(reply->element[0]->str, "master") != 0) {
+        p->was_replica = true;
+        return false;
+    }
+    if (!is_concordkv() && !p->is_leader && !p->was_replica &&
+        monitor.reign.term != 0 && monitor.reign.leader != p->node.number) {
+        return false;
+    }
+    p->was_replica = false;
     report_leader(p, monitor.reign.term + !p->is_leader, p->node.number, now);
     return true;
 }
@@ -148,6 +178,19 @@ static void take_transfer(const redisReply *reply)
     end_transfer(shown);
 }
 
+static void take_storage(struct probe *p, const char *info, uint64_t now)
+{
+    char run_id[USAGE_ID_MAX];
+    if (strcmp(info_text(info, "run_id", run_id, sizeof run_id),
+               monitor.usage->last[position_of(p)].run_id) != 0) {
+        p->was_replica = false;
+    }
+    usage_take(monitor.usage, position_of(p), info, now);
+    if (monitor.storage != NULL && !is_gateway(p)) {
+        storage_take(monitor.storage, position_of(p), info, p->opened_at, now);
+    }
+}
+
 static void take_reply(struct probe *p, const redisReply *reply)
 {
     uint64_t now = now_ns();
@@ -161,8 +204,10 @@ static void take_reply(struct probe *p, const redisReply *reply)
     }
     if (p->awaits_storage && storage_interval(p) != NEVER &&
         reply->type == REDIS_REPLY_STRING) {
-        storage_take(monitor.storage, position_of(p), reply->str, p->opened_at,
-                     now);
+        take_storage(p, reply->str, now);
+    }
+    if (is_gateway(p)) {
+        return;
     }
     if (p->awaits_storage && monitor.question == MONITOR_ROLE) {
         p->next = now;
@@ -189,6 +234,10 @@ static void probe_ready(struct watch *w, uint32_t events)
             lose(p);
         } else {
             p->opened_at = now_ns();
+            if (!is_concordkv()) { /* first ask whether it is a new process */
+                p->storage_at = 0;
+                p->awaits_storage = false;
+            }
             p->connect_ns = p->opened_at - p->waits_since;
         }
         return;
@@ -219,9 +268,15 @@ static void ask(struct probe *p, uint64_t now)
     if (monitor.transfer.probe == p) {
         request = "*3\r\n$9\r\nCONCORDKV\r\n$6\r\nLEADER\r\n$8\r\nTRANSFER\r\n";
         monitor.transfer.is_sent = true;
+    } else if (is_gateway(p)) {
+        request = "*2\r\n$4\r\nINFO\r\n$7\r\ngateway\r\n";
+        p->awaits_storage = true;
     } else if (p->awaits_storage) {
-        request = "*4\r\n$4\r\nINFO\r\n$6\r\nserver\r\n$11\r\npersistence\r\n"
-                  "$4\r\nraft\r\n";
+        /* Before 7.0, Redis takes only one section. */
+        request = is_concordkv()
+                      ? "*6\r\n$4\r\nINFO\r\n$6\r\nserver\r\n$3\r\ncpu\r\n"
+                        "$6\r\nmemory\r\n$11\r\npersistence\r\n$4\r\nraft\r\n"
+                      : "*1\r\n$4\r\nINFO\r\n";
         p->storage_at = now;
     }
     p->is_asked = true;
@@ -264,8 +319,9 @@ static void poll_probe(struct probe *p, uint64_t now)
 uint64_t monitor_step(uint64_t now)
 {
     uint64_t next = NEVER;
-    for (unsigned i = 0; i < monitor.n_probes; i++) {
-        struct probe *p = &monitor.probes[i];
+    for (unsigned i = 0; i < monitor.n_probes + monitor.has_gateway; i++) {
+        struct probe *p =
+            &monitor.probes[i < monitor.n_probes ? i : LINK_GATEWAY];
         if (now >= p->next) {
             poll_probe(p, now);
         }
@@ -274,14 +330,23 @@ uint64_t monitor_step(uint64_t now)
     return next;
 }
 
-void monitor_open(unsigned n_nodes, enum monitor_question question)
+void monitor_open(unsigned n_nodes, struct monitor_servers servers,
+                  enum monitor_question question, struct usage *u)
 {
+    monitor.servers = servers;
+    monitor.usage = u;
     monitor.n_probes = question == MONITOR_NOTHING ? 0 : n_nodes;
     monitor.question = question;
     for (unsigned i = 0; i < n_nodes; i++) {
         monitor.probes[i].watch.ready = probe_ready;
         monitor.probes[i].node.number = question == MONITOR_ROLE ? i + 1 : 0;
     }
+}
+
+void monitor_add_gateway(void)
+{
+    monitor.has_gateway = true;
+    monitor.probes[LINK_GATEWAY].watch.ready = probe_ready;
 }
 
 void monitor_set_fast(bool is_fast)

@@ -6,6 +6,7 @@
 
 #include "bench/cluster/loop.h"
 #include "bench/cluster/storage.h"
+#include "bench/cluster/usage.h"
 
 #define MONITOR_INTERVAL_NS (20 * NS_PER_MS)
 
@@ -33,8 +34,17 @@ struct monitor_node {
 
 enum monitor_transfer { TRANSFER_DONE, TRANSFER_PENDING, TRANSFER_FAILED };
 
-/* Call link_setup before. */
-void monitor_open(unsigned n_nodes, enum monitor_question question);
+/* What the servers have said of themselves. */
+struct monitor_servers {
+    enum monitor_question question; /* MONITOR_INFO: they are ConcordKV */
+    bool has_info;                  /* they answer INFO */
+};
+
+/* Call link_setup before. The replies to INFO go to u, which is retained. */
+void monitor_open(unsigned n_nodes, struct monitor_servers servers,
+                  enum monitor_question question, struct usage *u);
+/* Also ask the gateway for its usage. */
+void monitor_add_gateway(void);
 /* Returns the time of the next step. */
 uint64_t monitor_step(uint64_t now);
 /* Ask each millisecond instead of MONITOR_INTERVAL_NS. */
@@ -49,7 +59,9 @@ void monitor_spare(int position);
 bool monitor_is_healthy(uint64_t now);
 /* Whether a node has just confirmed the leader. */
 bool monitor_has_leader(uint64_t now);
-/* Position of the node that was the last to become leader; -1: none. */
+/* Position of the node that was the last to become leader; -1: none. A Redis
+ * replaces the leader only if its process was a replica before: a former
+ * primary that restarts calls itself master too, but has no clients. */
 int monitor_leader(void);
 
 /* The results are borrowed. */

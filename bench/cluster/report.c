@@ -6,7 +6,6 @@
 
 #include "bench/cluster/options.h"
 #include "bench/cluster/recovery.h"
-#include "bench/cluster/verdict.h"
 #include "util/number.h"
 
 /* Length of the parts before and after a fault. */
@@ -58,6 +57,12 @@ uint64_t report_quantile(struct report_times *t, double q)
     }
     qsort(t->ns, t->n, sizeof *t->ns, compare);
     return t->ns[rank > 0 ? rank - 1 : 0];
+}
+
+uint64_t report_median(struct report_times *t)
+{
+    uint64_t low = report_quantile(t, 0.5);
+    return t->n == 0 ? 0 : low + (t->ns[t->n / 2] - low) / 2;
 }
 
 uint64_t report_spread(struct report_times *t)
@@ -300,17 +305,37 @@ void report_compute(struct report *r, const struct history *h)
     summarize_faults(r, &r->causes);
 }
 
+void report_weigh_evictions(struct report *r)
+{
+    uint64_t *n = r->verdict.counts;
+    if (r->is_valid || r->usage.n_evicted == 0) {
+        return;
+    }
+    r->may_be_evicted = true;
+    /* An eviction neither repeats nor invents a job. */
+    r->is_undecided = n[VERDICT_JOBS_TWICE] + n[VERDICT_JOBS_INVENTED] == 0;
+    (void)snprintf(r->verdict.text, sizeof r->verdict.text,
+                   "It cannot tell evicted keys from lost ones.\n");
+    if (r->failure == NULL) {
+        r->failure = "the server has evicted keys, so losses cannot be "
+                     "counted; raise its maxmemory, or use an empty server";
+    }
+}
+
 const char *report_verdict(const struct report *r)
 {
-    bool has_jobs = verdict_has(r->verdict, VERDICT_JOBS_PUSHED);
-    if (r->verdict[0] == '\0') {
+    bool has_jobs = r->verdict.has_jobs;
+    if (r->verdict.text[0] == '\0') {
         return r->options->out == NULL
                    ? "Not checked: add --out DIR to check for lost writes"
                    : "Not checked: the history was not saved, or its check "
                      "did not finish";
     }
+    if (r->is_undecided && r->may_be_evicted) {
+        return "Undecided: the server has evicted keys";
+    }
     if (r->is_undecided) {
-        return verdict_has(r->verdict, VERDICT_JOBS_QUEUED)
+        return r->verdict.counts[VERDICT_JOBS_QUEUED] > 0
                    ? "Undecided: the lists were not drained"
                    : "Undecided: the check took too many steps";
     }
@@ -322,14 +347,14 @@ const char *report_verdict(const struct report *r)
                    ? "Incomplete run, but the recorded history has passed"
                    : "Incomplete run, but the recorded history is linearizable";
     }
-    if (verdict_get(r->verdict, VERDICT_JOBS_TAKEN) > 0) {
+    if (r->verdict.counts[VERDICT_JOBS_TAKEN] > 0) {
         return "Passed, but pops with an unknown outcome may have taken jobs";
     }
-    if (has_jobs && verdict_get(r->verdict, VERDICT_JOBS_PUSHED) == 0) {
+    if (has_jobs && r->verdict.counts[VERDICT_JOBS_PUSHED] == 0) {
         return "Passed, but no job was pushed";
     }
     return !has_jobs ? "Linearizable: no acknowledged write was lost"
-           : verdict_has(r->verdict, VERDICT_WRITES_LOST)
+           : r->verdict.has_keys
                ? "Linearizable: no acknowledged write or job was lost"
                : "Passed: each acknowledged job was delivered once";
 }

@@ -8,10 +8,12 @@
 #include "bench/cluster/history.h"
 #include "bench/cluster/setup.h"
 #include "bench/cluster/storage.h"
+#include "bench/cluster/usage.h"
+#include "bench/cluster/verdict.h"
 #include "cli/output/json_write.h"
 #include "util/histogram.h"
 
-enum { REPORT_FAULTS_MAX = 24, REPORT_LINE_MAX = 128, REPORT_TEXT_MAX = 4096 };
+enum { REPORT_FAULTS_MAX = 24, REPORT_LINE_MAX = 128 };
 
 enum phase { PHASE_BEFORE, PHASE_DURING, PHASE_AFTER, PHASES };
 
@@ -61,6 +63,7 @@ struct report {
     const struct run_options *options;
     const struct storage *storage;
     struct setup setup;
+    struct usage usage;
     /* Latencies while any node wrote a snapshot, and at other times. Both omit
      * the requests that waited for a new leader. */
     struct histogram in_snapshots, between_snapshots;
@@ -85,9 +88,10 @@ struct report {
     struct report_times rates, medians, p99s;
     uint64_t recovery_ns[FAULTS_MAX]; /* of each fault; see recovery.h */
     uint64_t backlog_ns;              /* the longest wait of an ok request */
-    char verdict[REPORT_TEXT_MAX];    /* of the checker; "": not checked */
-    int is_valid;                     /* its result */
-    bool is_undecided;                /* too many steps, or jobs not drained */
+    struct verdict verdict;
+    bool is_valid;       /* the check has passed */
+    bool is_undecided;   /* too many steps, jobs not drained, or evictions */
+    bool may_be_evicted; /* the missing data; so the losses are unknown */
     const char *failure; /* why the run is incomplete; NULL: it is not */
 };
 
@@ -95,9 +99,14 @@ struct report {
 void report_compute(struct report *r, const struct history *h);
 /* q from 0 to 1; 0 if there is no value. Sorts the values. */
 uint64_t report_quantile(struct report_times *t, double q);
+/* Of an even number of values, the mean of the middle two. Sorts the values. */
+uint64_t report_median(struct report_times *t);
 /* The distance between the quartiles. Sorts the values. */
 uint64_t report_spread(struct report_times *t);
 
+/* Call after the check. A key that the server has evicted looks like a lost
+ * write, so a failed check then counts no losses. */
+void report_weigh_evictions(struct report *r);
 /* The result of the check, as a sentence without its period. */
 const char *report_verdict(const struct report *r);
 /* The outage of a fault is that of the writes; without writes, of the reads. */

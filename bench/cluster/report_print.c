@@ -4,7 +4,6 @@
 
 #include "bench/cluster/loop.h"
 #include "bench/cluster/report.h"
-#include "bench/cluster/verdict.h"
 #include "cli/output/json_write.h"
 
 static double ms(uint64_t ns)
@@ -38,7 +37,7 @@ static void print_latency(const char *name, const struct report_part *p,
 
 static void print_times(struct report_times *t, bool with_p99, FILE *out)
 {
-    (void)fprintf(out, " | %6.1f", ms(report_quantile(t, 0.5)));
+    (void)fprintf(out, " | %6.1f", ms(report_median(t)));
     if (with_p99) {
         (void)fprintf(out, " %6.1f", ms(report_quantile(t, 0.99)));
     }
@@ -190,7 +189,7 @@ static void print_recoveries(struct report *r, FILE *out)
             (void)fprintf(out, "%-16s | %8s %8s", f->name, "-", "-");
         } else {
             (void)fprintf(out, "%-16s | %8.1f %8.1f", f->name,
-                          ms(report_quantile(&f->recovery, 0.5)),
+                          ms(report_median(&f->recovery)),
                           ms(report_quantile(&f->recovery, 1)));
         }
         (void)fprintf(out, " %8u\n", f->writes.n - f->recovery.n);
@@ -239,29 +238,32 @@ static void print_stop(const struct report *r, FILE *out)
 
 void report_print_losses(const struct report *r, FILE *out)
 {
-    const char *v = r->verdict;
+    const uint64_t *n = r->verdict.counts;
     if (r->failure != NULL) {
         (void)fprintf(out, "Incomplete: %s.\n", r->failure);
     }
-    if (verdict_get(v, VERDICT_WRITES_LOST) > 0) {
-        (void)fprintf(out, "Acknowledged writes lost: at least %" PRIu64 ".\n",
-                      verdict_get(v, VERDICT_WRITES_LOST));
-    }
-    if (verdict_has(v, VERDICT_JOBS_PUSHED)) {
+    if (r->usage.n_evicted > 0) {
         (void)fprintf(out,
-                      "Jobs: %" PRIu64 " pushed, %" PRIu64 " lost, %" PRIu64
-                      " delivered twice, %" PRIu64 " never pushed.\n",
-                      verdict_get(v, VERDICT_JOBS_PUSHED),
-                      verdict_get(v, VERDICT_JOBS_LOST),
-                      verdict_get(v, VERDICT_JOBS_TWICE),
-                      verdict_get(v, VERDICT_JOBS_INVENTED));
+                      "Keys evicted, also of other clients: %" PRIu64 ".\n",
+                      r->usage.n_evicted);
     }
-    if (verdict_has(v, VERDICT_UNKNOWN_POPS)) {
+    if (!r->may_be_evicted && n[VERDICT_WRITES_LOST] > 0) {
+        (void)fprintf(out, "Acknowledged writes lost: at least %" PRIu64 ".\n",
+                      n[VERDICT_WRITES_LOST]);
+    }
+    if (r->verdict.has_jobs) {
+        (void)fprintf(out,
+                      "Jobs: %" PRIu64 " pushed, %" PRIu64 " %s, %" PRIu64
+                      " delivered twice, %" PRIu64 " never pushed.\n",
+                      n[VERDICT_JOBS_PUSHED], n[VERDICT_JOBS_LOST],
+                      r->may_be_evicted ? "evicted or lost" : "lost",
+                      n[VERDICT_JOBS_TWICE], n[VERDICT_JOBS_INVENTED]);
+    }
+    if (n[VERDICT_UNKNOWN_POPS] > 0) {
         (void)fprintf(out,
                       "Pops with an unknown outcome: %" PRIu64
                       "; missing jobs that they can have taken: %" PRIu64 ".\n",
-                      verdict_get(v, VERDICT_UNKNOWN_POPS),
-                      verdict_get(v, VERDICT_JOBS_TAKEN));
+                      n[VERDICT_UNKNOWN_POPS], n[VERDICT_JOBS_TAKEN]);
     }
 }
 
@@ -327,6 +329,7 @@ void report_print_table(struct report *r, FILE *out)
         print_changes(r, out);
     }
     print_results(r, out);
+    usage_print(&r->usage, out);
     report_print_storage(r, out);
     if (r->all.latency.n > 0) {
         (void)fprintf(out, "\n%-16s %10s %9s %8s %8s %8s %8s\n", "request",
@@ -340,11 +343,11 @@ void report_print_table(struct report *r, FILE *out)
     if (r->causes.n > 0) {
         print_phases(r, out);
     }
-    if (r->verdict[0] != '\0') {
+    if (r->verdict.text[0] != '\0') {
         (void)fprintf(out,
                       "\nThe check includes the first writes, the warm-up and "
                       "the last reads.\n%s",
-                      r->verdict);
+                      r->verdict.text);
     }
 }
 
@@ -377,7 +380,7 @@ static void json_times(struct json_writer *w, const char *name,
 {
     json_open(w, name, '{');
     json_uint(w, "n", t->n);
-    json_real(w, "median", ms(report_quantile(t, 0.5)));
+    json_real(w, "median", ms(report_median(t)));
     json_real(w, "p99", ms(report_quantile(t, 0.99)));
     json_real(w, "max", ms(report_quantile(t, 1)));
     json_close(w, '}');
@@ -461,23 +464,32 @@ static void json_spread(struct json_writer *w, struct report *r)
     }
 }
 
-static void json_jobs(struct json_writer *w, const char *verdict)
+static void json_count(struct json_writer *w, const struct report *r,
+                       const char *name, enum verdict_count i)
 {
-    static const char *const names[VERDICT_COUNTS] = {[VERDICT_JOBS_PUSHED] =
-                                                          "pushed",
-                                                      "lost",
-                                                      "delivered_twice",
-                                                      "never_pushed",
-                                                      "of_unknown_pops",
-                                                      "not_drained",
-                                                      "unknown_pops"};
-    if (verdict_has(verdict, VERDICT_JOBS_PUSHED)) {
+    if (r->may_be_evicted &&
+        (i == VERDICT_WRITES_LOST || i == VERDICT_JOBS_LOST)) {
+        json_null(w, name);
+    } else {
+        json_uint(w, name, r->verdict.counts[i]);
+    }
+}
+
+static void json_losses(struct json_writer *w, const struct report *r)
+{
+    if (r->verdict.has_keys) {
+        json_count(w, r, "writes_lost", VERDICT_WRITES_LOST);
+    }
+    if (r->verdict.has_jobs) {
         json_open(w, "jobs", '{');
         for (enum verdict_count i = VERDICT_JOBS_PUSHED; i < VERDICT_COUNTS;
              i++) {
-            json_uint(w, names[i], verdict_get(verdict, i));
+            json_count(w, r, verdict_members[i], i);
         }
         json_close(w, '}');
+    }
+    if (r->usage.n_evicted > 0) {
+        json_uint(w, "evicted_keys", r->usage.n_evicted);
     }
 }
 
@@ -511,7 +523,7 @@ void report_print_json(struct report *r, FILE *out)
     if (r->failure != NULL) {
         json_text(&w, "failure", r->failure);
     }
-    json_jobs(&w, r->verdict);
+    json_losses(&w, r);
     json_open(&w, "faults", '[');
     for (unsigned i = 0; i < r->faults.n; i++) {
         json_fault(&w, &r->faults.items[i]);
@@ -522,15 +534,16 @@ void report_print_json(struct report *r, FILE *out)
         json_occurrence(&w, r, i);
     }
     json_close(&w, ']');
-    if (r->verdict[0] != '\0') {
+    if (r->verdict.text[0] != '\0') {
         json_bool(&w, "valid", r->is_valid);
-        json_text(&w, "verdict", r->verdict);
+        json_text(&w, "verdict", r->verdict.text);
     }
     if (r->is_undecided) {
         json_bool(&w, "undecided", true);
     }
     report_json_settings(r, &w);
     setup_json(&r->setup, &w);
+    usage_json(&r->usage, &w);
     report_json_storage(r, &w);
     json_close(&w, '}');
 }

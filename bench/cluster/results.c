@@ -69,6 +69,16 @@ static char *path_of(const char *name, char path[PATH_MAX])
     return path;
 }
 
+void results_warn_of_replacing(void)
+{
+    char path[PATH_MAX];
+    if (access(path_of("report.json", path), F_OK) == 0) {
+        live_note("warning: this run will replace the report in %s; to keep "
+                  "it, give another --out",
+                  shown);
+    }
+}
+
 /* A file that cannot be written completely is reported and deleted. */
 static bool write_file(const char *name, void (*print)(FILE *))
 {
@@ -90,9 +100,9 @@ static bool write_file(const char *name, void (*print)(FILE *))
     return false;
 }
 
-/* Run a program and keep the start of what it prints. Returns its exit code, or
- * -1 if it is missing or was killed. */
-static int run(const char *const *args, char *output, size_t size)
+/* Run a program. Returns its exit code, or -1 if it is missing or was killed.
+ * *output is what it has printed; caller frees. */
+static int run(const char *const *args, char **output)
 {
     posix_spawn_file_actions_t actions;
     int fds[2], status = -1;
@@ -108,12 +118,12 @@ static int run(const char *const *args, char *output, size_t size)
     posix_spawn_file_actions_destroy(&actions);
     close(fds[1]);
     FILE *f = fdopen(fds[0], "r");
-    if (f == NULL) {
+    size_t size = 1;
+    *output = calloc(size, 1);
+    if (f == NULL || *output == NULL) {
         die("no memory to run %s", args[0]);
     }
-    output[fread(output, 1, size - 1, f)] = '\0';
-    while (getc(f) != EOF) {
-    }
+    (void)!getdelim(output, &size, '\0', f);
     (void)fclose(f);
     return rc == 0 && waitpid(pid, &status, 0) == pid && WIFEXITED(status)
                ? WEXITSTATUS(status)
@@ -147,37 +157,40 @@ static void draw_chart(FILE *f)
 
 static bool check_history(struct report *r)
 {
-    char path[PATH_MAX];
-    path_of("history.jsonl", path);
-    int code =
-        run(r->must_be_exact ? (const char *[]){checker, "--exact", path, NULL}
-                             : (const char *[]){checker, path, NULL},
-            r->verdict, sizeof r->verdict);
-    if (code != 0 && code != CHECK_WRONG && code != CHECK_UNDECIDED) {
+    char path[PATH_MAX], *output;
+    const char *args[] = {checker, "--json", "--exact", NULL, NULL};
+    args[r->must_be_exact ? 3 : 2] = path_of("history.jsonl", path);
+    int code = run(args, &output);
+    bool is_checked =
+        (code == 0 || code == CHECK_WRONG || code == CHECK_UNDECIDED) &&
+        verdict_parse(&r->verdict, output);
+    if (is_checked) {
+        r->is_valid = code == 0;
+        r->is_undecided = code == CHECK_UNDECIDED;
+        report_weigh_evictions(r);
+    } else {
         live_note("concordkv-bench: the check of %s/history.jsonl failed: %s",
-                  shown, code < 0 ? "it was killed" : r->verdict);
-        r->verdict[0] = '\0';
-        return false;
+                  shown, code < 0 ? "it was killed" : output);
     }
-    r->is_valid = code == 0;
-    r->is_undecided = code == CHECK_UNDECIDED;
-    return true;
+    free(output);
+    return is_checked;
 }
 
 /* Make a PNG of a chart, if possible. Returns the name of the better file. */
 static const char *convert(const char *svg_name, const char *png_name)
 {
-    char svg[PATH_MAX], png[PATH_MAX], message[256];
+    char svg[PATH_MAX], png[PATH_MAX], *message;
     int code = run((const char *[]){"rsvg-convert", "-z", "2", "-b", "white",
                                     "-o", path_of(png_name, png),
                                     path_of(svg_name, svg), NULL},
-                   message, sizeof message);
+                   &message);
     if (code != 0) {
         (void)unlink(png); /* incomplete, or of an earlier comparison */
     }
     if (code > 0) {
         (void)fprintf(stderr, "warning: no %s: %s", png_name, message);
     }
+    free(message);
     return code == 0 ? png_name : svg_name;
 }
 

@@ -14,6 +14,8 @@ const char *results_folder(void);
 /* Reserve that directory for the nodes of this run, because a driver deletes
  * and damages their files. Exits if another run has reserved it. */
 void results_lock(void);
+/* Print a warning if that directory has the report of an earlier run. */
+void results_warn_of_replacing(void);
 /* Write the files, and run concordkv-check on the history to set the verdict of
  * the report. Returns "chart.png" if that file could be made, else
  * "chart.svg". Errors are printed and set the failure of the report, which

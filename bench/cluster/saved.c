@@ -24,15 +24,16 @@ static const double number_limit = 1e12;
 /* The report that is being read. */
 static struct {
     struct saved *run;
+    const char *suffix; /* from its folder to the file */
     yajl_val root;
 } reading;
 
 __attribute__((noreturn)) static void fail(const char *problem,
                                            const char *detail)
 {
-    die("cannot compare %s/report.json: %s%s; give the --out folder of a "
+    die("cannot compare %s%s: %s%s; give the --out folder of a "
         "finished run",
-        reading.run->folder, problem, detail);
+        reading.run->folder, reading.suffix, problem, detail);
 }
 
 /* ---- JSON ---- */
@@ -69,7 +70,7 @@ static yajl_val parse_file(const char *folder)
 {
     char path[PATH_MAX + 16];
     struct stat st;
-    (void)snprintf(path, sizeof path, "%s/report.json", folder);
+    (void)snprintf(path, sizeof path, "%s%s", folder, reading.suffix);
     int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
     if (fd < 0 || fstat(fd, &st) != 0) {
         fail(strerror(errno), "");
@@ -236,6 +237,10 @@ static bool take_settings(void)
     char share[SAVED_VALUE_MAX];
     bool has_writes = false;
     take_server();
+    add_setting("members",
+                text_of(find(reading.root, "members", yajl_t_number)), true);
+    add_setting("voters", text_of(find(reading.root, "voters", yajl_t_number)),
+                true);
     for (int time = 0; time < SETUP_TIMES; time++) {
         yajl_val nodes =
             find(options, time == SETUP_START ? "start" : "end", yajl_t_array);
@@ -332,35 +337,65 @@ static void take_outages(const char *member)
                     (uint64_t)llround(number(faults[k], member) * 1e6);
             }
         }
-        struct saved_measure *m = add_measure(
-            name, SAVED_OUTAGE, (double)report_quantile(&times, 0.5) / 1e6,
-            times.n > 1 ? (double)report_spread(&times) / 1e6 : -1);
+        struct saved_measure *m =
+            add_measure(name, SAVED_OUTAGE, (double)report_median(&times) / 1e6,
+                        times.n > 1 ? (double)report_spread(&times) / 1e6 : -1);
         m->is_spread_reliable = times.n > 2;
+    }
+}
+
+static void take_usage(const char *name, const char *member, double unit)
+{
+    yajl_val leader = find(find(reading.root, "usage", yajl_t_object), "leader",
+                           yajl_t_object);
+    if (find(leader, member, yajl_t_number) != NULL) {
+        add_measure(name, SAVED_USAGE, number(leader, member) / unit, 0);
+    }
+}
+
+static void take_count(const char *name, yajl_val object, const char *member)
+{
+    if (find(object, member, yajl_t_number) != NULL) {
+        add_measure(name, SAVED_COUNT, number(object, member), 0);
+    }
+}
+
+/* Before 1.4, a report has this count only in the text of the checker. */
+static void take_lost_writes(bool has_jobs)
+{
+    static const char name[] = "acknowledged writes lost";
+    const char *text = need(reading.root, "verdict", yajl_t_string)->u.string;
+    const char *at = strstr(text, name);
+    if (find(reading.root, "writes_lost", yajl_t_any) != NULL) {
+        take_count(name, reading.root, "writes_lost");
+    } else if (at != NULL) {
+        add_measure(name, SAVED_COUNT,
+                    (double)strtoull(at + strlen(name), NULL, 10), 0);
+    } else if (!has_jobs) {
+        fail("its form is unknown: it has no valid member ", "verdict");
     }
 }
 
 static void take_check(void)
 {
+    static const char *const names[] = {
+        [VERDICT_JOBS_LOST] = "jobs lost",
+        [VERDICT_JOBS_TWICE] = "jobs delivered twice",
+        [VERDICT_JOBS_INVENTED] = "jobs never pushed",
+        [VERDICT_JOBS_TAKEN] = "jobs of unknown pops"};
     yajl_val outcomes = need(reading.root, "outcomes", yajl_t_object);
+    yajl_val jobs = find(reading.root, "jobs", yajl_t_object);
     add_measure("failed requests", SAVED_COUNT,
-                number(outcomes, "error") + number(outcomes, "unknown"), -1);
+                number(outcomes, "error") + number(outcomes, "unknown"), 0);
+    take_count("evicted keys", reading.root, "evicted_keys");
     if (find(reading.root, "valid", yajl_t_any) == NULL) {
         reading.run->check = "not checked";
         return;
     }
-    const char *text = need(reading.root, "verdict", yajl_t_string)->u.string;
-    if (!verdict_has(text, VERDICT_WRITES_LOST) &&
-        !verdict_has(text, VERDICT_JOBS_LOST)) {
-        fail("its form is unknown: it has no valid member ", "verdict");
-    }
-    for (enum verdict_count i = 0; i <= VERDICT_JOBS_TAKEN; i++) {
-        /* A count of jobs that the checker has omitted is 0. */
-        bool is_known =
-            verdict_has(text, i > VERDICT_JOBS_LOST ? VERDICT_JOBS_LOST : i);
-        if (is_known && i != VERDICT_JOBS_PUSHED) {
-            add_measure(verdict_labels[i], SAVED_COUNT,
-                        (double)verdict_get(text, i), -1);
-        }
+    take_lost_writes(jobs != NULL);
+    for (enum verdict_count i = VERDICT_JOBS_LOST; i <= VERDICT_JOBS_TAKEN;
+         i++) {
+        take_count(names[i], jobs, verdict_members[i]);
     }
     reading.run->check =
         find(reading.root, "undecided", yajl_t_true) != NULL   ? "undecided"
@@ -369,8 +404,37 @@ static void take_check(void)
                                                                : "passed";
 }
 
+static bool has_file(const char *folder, const char *name)
+{
+    char path[PATH_MAX + 32];
+    (void)snprintf(path, sizeof path, "%s/%s", folder, name);
+    return access(path, F_OK) == 0;
+}
+
+static bool is_file(const char *path)
+{
+    struct stat st;
+    return stat(path, &st) == 0 && S_ISREG(st.st_mode);
+}
+
+bool saved_is_byproduct(const char *path)
+{
+    static const char files[] =
+        "compare.txt compare.svg compare.png report.txt chart.svg chart.png "
+        "history.jsonl gateway.log gateway.pid";
+    const char *name = strrchr(path, '/');
+    name = name != NULL ? name + 1 : path;
+    if (is_file(path)) {
+        return has_part(files, name, " ");
+    }
+    bool is_node = strncmp(name, "node", 4) == 0 && has_file(path, "log");
+    return !has_file(path, "report.json") &&
+           (is_node || has_file(path, "compare.txt"));
+}
+
 void saved_read(struct saved *s, const char *folder)
 {
+    reading.suffix = is_file(folder) ? "" : "/report.json";
     reading.run = s;
     s->folder = text_escape(folder, strlen(folder));
     if (s->folder == NULL) {
@@ -382,6 +446,9 @@ void saved_read(struct saved *s, const char *folder)
     take_load("median latency, ms", SAVED_LATENCY, "p50_ms");
     take_load("p99 latency, ms", SAVED_LATENCY, "p99_ms");
     take_outages(has_writes ? "write_outage_ms" : "read_outage_ms");
+    take_usage("leader's processor, %", "cpu_percent", 1);
+    take_usage("leader's memory, MiB", "peak_memory_bytes", 1 << 20);
+    take_usage("leader's writes, MiB/s", "written_bytes_per_second", 1 << 20);
     take_check();
     if (find(reading.root, "backlog_ms", yajl_t_any) != NULL) {
         add_measure("backlog in the latency, ms", SAVED_LATENCY,

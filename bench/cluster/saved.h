@@ -6,10 +6,16 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-enum { SAVED_ITEMS_MAX = 256, SAVED_NAME_MAX = 64, SAVED_VALUE_MAX = 256 };
+enum { SAVED_ITEMS_MAX = 512, SAVED_NAME_MAX = 64, SAVED_VALUE_MAX = 256 };
 
 /* In the order of a comparison's rows. */
-enum saved_kind { SAVED_RATE, SAVED_LATENCY, SAVED_OUTAGE, SAVED_COUNT };
+enum saved_kind {
+    SAVED_RATE,
+    SAVED_LATENCY,
+    SAVED_OUTAGE,
+    SAVED_USAGE,
+    SAVED_COUNT
+};
 
 struct saved_measure {
     char name[SAVED_NAME_MAX];
@@ -36,8 +42,13 @@ struct saved {
     size_t n_measures, n_settings;
 };
 
-/* Fill s, which must be zeroed. If the report is missing, damaged or of an
- * unknown form, end the process with a message that names the file. */
+/* Whether a path is something that the benchmark writes alongside its reports,
+ * such as an earlier comparison. A pattern of the shell matches these too. */
+bool saved_is_byproduct(const char *path);
+
+/* `folder` can also be the report itself. Fill s, which must be zeroed. If the
+ * report is missing, damaged or of an unknown form, end the process with a
+ * message that names the file. */
 void saved_read(struct saved *s, const char *folder);
 
 /* The results are borrowed. NULL: the run has none of this name. */

@@ -7,42 +7,92 @@
 
 #include "cli/cluster/info.h"
 #include "node/config/config.h"
+#include "util/checksum.h"
 #include "util/number.h"
 
 enum { SYNC };
 
-const char *const setup_names[SETUP_OPTIONS] = {
-    [SYNC] = "sync",       "sync-interval-ms",       "sync-batch-entries",
-    "compression",         "segment-bytes",          "snapshot-log-bytes",
-    "snapshot-rate-bytes", "compact-threshold",      "compact-ratio-percent",
-    "trailing-entries",    "log-retention-s",        "log-retention-bytes",
-    "election-timeout-ms", "election-timeout-min-ms"};
+static const char hidden[] = "set", empty[] = "none";
 
-/* The result is valid until the next call. */
-static const char *default_of(unsigned option)
+static void shorten(char out[SETUP_VALUE_MAX], const char *value)
+{
+    enum { KEPT = SETUP_VALUE_MAX - 12 };
+    char shown[4 * SETUP_VALUE_MAX];
+    size_t size = strlen(value);
+    err_escape(shown, sizeof shown, value, size);
+    if (strlen(shown) < SETUP_VALUE_MAX) {
+        (void)snprintf(out, SETUP_VALUE_MAX, "%.*s", SETUP_VALUE_MAX - 1,
+                       size > 0 ? shown : empty);
+    } else {
+        (void)snprintf(out, SETUP_VALUE_MAX, "%.*s...%08" PRIx32, KEPT, shown,
+                       (uint32_t)checksum(value, size, 0));
+    }
+}
+
+/* NULL: ConcordKV has no such option. The result is valid until the next call.
+ */
+static const char *default_of(const char *option)
 {
     static struct config defaults; /* large */
-    static char value[CONFIG_VALUE_MAX];
+    static char value[CONFIG_VALUE_MAX], shown[SETUP_VALUE_MAX];
     const char *name;
     config_init(&defaults);
     for (unsigned i = 0; config_show(&defaults, i, &name, value); i++) {
-        if (strcmp(name, setup_names[option]) == 0) {
-            return value;
+        if (strcmp(name, option) == 0) {
+            shorten(shown, value);
+            return shown;
         }
     }
-    abort(); /* no option is ever removed */
+    return NULL;
 }
 
-/* Each of these options that takes "auto" returns to its default with it. */
-static void take_value(struct setup_node *n, const char *name,
-                       const char *value)
+/* Whether the value of an option can be a secret, or identify a machine. */
+static bool is_private(const char *name)
 {
-    for (unsigned i = 0; i < SETUP_OPTIONS; i++) {
-        if (strcmp(name, setup_names[i]) == 0) {
-            value = strcmp(value, "auto") == 0 ? default_of(i) : value;
-            err_escape(n->values[i], SETUP_VALUE_MAX, value, strlen(value));
+    static const char *const parts[] = {
+        "pass",    "auth", "secret",   "user",   "-key-",     "file",
+        "dir-",    "name", "socket",   "-id-",   "-listen-",  "-advertise-",
+        "-port-",  "bind", "announce", "-join-", "-initial-", "replicaof",
+        "slaveof", "host", "url"};
+    char word[SETUP_NAME_MAX + 2];
+    (void)snprintf(word, sizeof word, "-%s-", name);
+    for (size_t i = 0; i < sizeof parts / sizeof *parts; i++) {
+        if (strstr(word, parts[i]) != NULL) {
+            return true;
         }
     }
+    return false;
+}
+
+static void take_value(struct setup *s, struct setup_node *n, const char *name,
+                       const char *value)
+{
+    char shown[SETUP_NAME_MAX];
+    unsigned i = 0;
+    err_escape(shown, sizeof shown, name, strlen(name));
+    while (i < s->n_names && strcmp(s->names[i], shown) != 0) {
+        i++;
+    }
+    if (i == SETUP_OPTIONS) {
+        return;
+    }
+    memcpy(s->names[i], shown, sizeof shown);
+    s->n_names += i == s->n_names;
+    if (value[0] != '\0' && (is_private(shown) || strpbrk(value, "/@"))) {
+        value = hidden;
+    } else if (strcmp(value, "auto") == 0 && default_of(name) != NULL) {
+        value = default_of(name); /* "auto" returns an option to its default */
+    }
+    shorten(n->values[i], value);
+}
+
+/* Whether an option belongs into the heading and the warnings. Of another
+ * server, the defaults are unknown, and replicas differ from the primary. */
+static bool is_notable(const struct setup *s, unsigned option)
+{
+    return option == SYNC ||
+           (s->is_concordkv && !is_private(s->names[option]) &&
+            default_of(s->names[option]) != NULL);
 }
 
 /* Valkey and ConcordKV have a redis_version too, so that field comes last. */
@@ -72,31 +122,37 @@ static unsigned number_in(const char *info, const char *field)
                              10);
 }
 
-void setup_take(struct setup_node *n, const char *info,
+void setup_take(struct setup *s, struct setup_node *n, const char *info,
                 const redisReply *config)
 {
     char text[SETUP_VALUE_MAX];
+    char *policy = n->values[SYNC];
+    (void)snprintf(s->names[SYNC], SETUP_NAME_MAX, "sync");
+    s->n_names += s->n_names == 0;
     n->id = strtoull(info_text(info, "node_id", text, sizeof text), NULL, 10);
+    s->is_concordkv |= n->id != 0;
     n->is_in_memory =
         info_text(info, "data_dir_in_memory", text, sizeof text)[0] == '1';
-    take_value(n, "sync", info_text(info, "sync_policy", text, sizeof text));
     take_server(n, info);
-    n->n_members = number_in(info, "raft_voters");
-    if (n->n_members == 0) {
-        n->n_members = number_in(info, "connected_slaves") + 1;
-    }
-    if (n->values[SYNC][0] == '\0' &&
-        info_text(info, "aof_enabled", text, sizeof text)[0] == '0') {
-        take_value(n, "sync", "off (no AOF)");
+    n->n_voters = number_in(info, "raft_voters");
+    n->n_members = n->id != 0 ? number_in(info, "raft_servers")
+                              : number_in(info, "connected_slaves") + 1;
+    if (info_text(info, "sync_policy", text, sizeof text)[0] != '\0') {
+        shorten(policy, text);
+    } else if (info_text(info, "aof_enabled", text, sizeof text)[0] == '0') {
+        shorten(policy, "off (no AOF)");
     }
     n->has_config = config != NULL;
     for (size_t i = 0; n->has_config && i + 1 < config->elements; i += 2) {
         const char *name = config->element[i]->str;
         const char *value = config->element[i + 1]->str;
-        if (name != NULL && value != NULL) {
-            bool is_policy =
-                strcmp(name, "appendfsync") == 0 && n->values[SYNC][0] == '\0';
-            take_value(n, is_policy ? "sync" : name, value);
+        if (name == NULL || value == NULL) {
+            continue;
+        }
+        if (strcmp(name, "appendfsync") != 0) {
+            take_value(s, n, name, value);
+        } else if (policy[0] == '\0') {
+            shorten(policy, value);
         }
     }
 }
@@ -131,16 +187,16 @@ static size_t find_values(const struct setup *s, unsigned option,
 static void print_options(const struct setup *s, FILE *out)
 {
     const char *values[SETUP_TIMES * ENDPOINT_LIST_MAX];
-    for (unsigned i = 0; i < SETUP_OPTIONS; i++) {
-        size_t n = find_values(s, i, values);
-        if (n == 0 && i == SYNC) {
-            (void)fputs(" sync unknown", out);
-        }
-        if (n == 0 ||
-            (n == 1 && i != SYNC && strcmp(values[0], default_of(i)) == 0)) {
+    if (find_values(s, SYNC, values) == 0) {
+        (void)fputs(" sync unknown", out);
+    }
+    for (unsigned i = 0; i < s->n_names; i++) {
+        size_t n = is_notable(s, i) ? find_values(s, i, values) : 0;
+        if (n == 0 || (n == 1 && i != SYNC &&
+                       strcmp(values[0], default_of(s->names[i])) == 0)) {
             continue;
         }
-        (void)fprintf(out, "%s %s", i == SYNC ? "" : ",", setup_names[i]);
+        (void)fprintf(out, "%s %s", i == SYNC ? "" : ",", s->names[i]);
         for (size_t k = 0; k < n; k++) {
             (void)fprintf(out, "%s %s", k > 0 ? " or" : "", values[k]);
         }
@@ -165,15 +221,26 @@ const char *setup_servers(const struct setup *s, char out[SETUP_TEXT_MAX])
     return out;
 }
 
+/* The most that a node has reported: a replica of Redis sees no other replica.
+ */
+static uint64_t count_members(const struct setup *s, bool only_voters)
+{
+    const struct setup_node *n;
+    uint64_t most = 0;
+    for (size_t i = 0; (n = answer_at(s, i)) != NULL; i++) {
+        most = number_max(most, only_voters ? n->n_voters : n->n_members);
+    }
+    return most;
+}
+
 void setup_print(const struct setup *s, FILE *out)
 {
     char servers[SETUP_TEXT_MAX];
     const struct setup_node *n;
-    uint64_t n_nodes = s->n_nodes;
+    uint64_t n_nodes = number_max(s->n_nodes, count_members(s, false));
     bool has_config = false;
     for (size_t i = 0; (n = answer_at(s, i)) != NULL; i++) {
         has_config |= n->has_config;
-        n_nodes = number_max(n_nodes, n->n_members);
     }
     (void)fprintf(out, "%s on %" PRIu64 " node%s:",
                   setup_servers(s, servers)[0] != '\0' ? servers
@@ -226,10 +293,10 @@ static void print_change(const struct setup *s, size_t position,
 void setup_warn(const struct setup *s, FILE *out)
 {
     const char *values[SETUP_TIMES * ENDPOINT_LIST_MAX];
-    for (unsigned i = 0; i < SETUP_OPTIONS; i++) {
-        if (find_values(s, i, values) > 1) {
+    for (unsigned i = 0; i < s->n_names; i++) {
+        if (find_values(s, i, values) > 1 && is_notable(s, i)) {
             (void)fprintf(out, "Warning: the run mixes values of %s",
-                          setup_names[i]);
+                          s->names[i]);
             for (size_t k = 0; k < s->n_nodes; k++) {
                 print_change(s, k, i, out);
             }
@@ -238,16 +305,17 @@ void setup_warn(const struct setup *s, FILE *out)
     }
 }
 
-static void json_node(const struct setup_node *n, struct json_writer *w)
+static void json_node(const struct setup *s, const struct setup_node *n,
+                      struct json_writer *w)
 {
     json_open(w, NULL, '{');
     json_uint(w, "node", n->id);
     if (n->is_in_memory) {
         json_text(w, "data_directory", "in memory");
     }
-    for (unsigned i = 0; i < SETUP_OPTIONS; i++) {
+    for (unsigned i = 0; i < s->n_names; i++) {
         if (n->values[i][0] != '\0') {
-            json_text(w, setup_names[i], n->values[i]);
+            json_text(w, s->names[i], n->values[i]);
         }
     }
     json_close(w, '}');
@@ -259,12 +327,18 @@ void setup_json(const struct setup *s, struct json_writer *w)
     if (setup_servers(s, servers)[0] != '\0') {
         json_text(w, "server", servers);
     }
+    if (count_members(s, false) > 0) {
+        json_uint(w, "members", count_members(s, false));
+    }
+    if (count_members(s, true) > 0) {
+        json_uint(w, "voters", count_members(s, true));
+    }
     json_open(w, "node_options", '{');
     for (int time = 0; time < SETUP_TIMES; time++) {
         json_open(w, time == SETUP_START ? "start" : "end", '[');
         for (size_t i = 0; i < s->n_nodes; i++) {
             if (s->nodes[time][i].id != 0) {
-                json_node(&s->nodes[time][i], w);
+                json_node(s, &s->nodes[time][i], w);
             }
         }
         json_close(w, ']');

@@ -68,8 +68,84 @@ static int find_question(struct conn *c, enum monitor_question *question,
     return rc;
 }
 
+/* What the endpoints have answered so far. */
+struct greeting {
+    struct monitor_servers servers;
+    size_t n_primaries, n_replicas;  /* of Redis */
+    char primary[2 * INFO_TEXT_MAX]; /* that a replica names; escaped */
+};
+
+static bool has_value(const char *info, const char *name, const char *value)
+{
+    char text[INFO_WORD_MAX];
+    return strcmp(info_text(info, name, text, sizeof text), value) == 0;
+}
+
+/* Since 8.0, Valkey calls this field server_mode. */
+static bool has_mode(const char *info, const char *mode)
+{
+    return has_value(info, "redis_mode", mode) ||
+           has_value(info, "server_mode", mode);
+}
+
+static void take_redis(struct greeting *g, const struct endpoint *node,
+                       const char *info)
+{
+    char host[INFO_TEXT_MAX], port[8], address[sizeof host + sizeof port];
+    if (has_mode(info, "sentinel")) {
+        die("%s:%u is a Sentinel, which has no data; give the addresses of the "
+            "primary and its replicas",
+            node->host, (unsigned)node->port);
+    }
+    if (has_mode(info, "cluster")) {
+        die("%s:%u is a node of a Redis Cluster, whose redirections the "
+            "benchmark does not follow; give a server without cluster mode",
+            node->host, (unsigned)node->port);
+    }
+    g->n_primaries += has_value(info, "role", "master");
+    if (has_value(info, "role", "slave")) {
+        g->n_replicas++;
+        (void)snprintf(address, sizeof address, "%s:%s",
+                       info_text(info, "master_host", host, sizeof host),
+                       info_text(info, "master_port", port, sizeof port));
+        err_escape(g->primary, sizeof g->primary, address, strlen(address));
+    }
+}
+
+static int identify(struct conn *c, const struct endpoint *node,
+                    struct greeting *g, struct err_info *info)
+{
+    redisReply *reply = NULL;
+    int rc = try_call(c, (const char *[]){"INFO"}, 1, &reply, info);
+    if (reply != NULL && reply->type == REDIS_REPLY_STRING) {
+        g->servers.has_info = true;
+        if (!has_value(reply->str, "server_name", "concordkv")) {
+            take_redis(g, node, reply->str);
+        }
+    }
+    freeReplyObject(reply);
+    return rc == 0 ? find_question(c, &g->servers.question, info) : rc;
+}
+
+/* A replica of Redis refuses writes and has stale data, which is no fault. */
+static void check_roles(struct run_options *o, const struct greeting *g)
+{
+    if (g->n_replicas == o->nodes.n_items) {
+        die("each endpoint is a replica; also give the primary, %s",
+            g->primary);
+    }
+    if (g->n_replicas > 0 && o->no_watch) {
+        die("--no-watch cannot be used with a replica; give only the primary");
+    }
+    o->load.leader_only |= g->n_replicas > 0;
+    if (g->n_primaries > 1 && o->load.leader_only) {
+        die("%zu endpoints are primaries; give one primary and its replicas",
+            g->n_primaries);
+    }
+}
+
 static bool greet(const struct run_options *o, struct endpoint *node,
-                  enum monitor_question *question, struct err_info *info)
+                  struct greeting *g, struct err_info *info)
 {
     struct conn c;
     struct node_info said;
@@ -78,7 +154,7 @@ static bool greet(const struct run_options *o, struct endpoint *node,
     /* Also continue if the connection works and the server has only refused
      * INFO. */
     if (rc == 0 || (conn_is_open(&c) && (c.lacks_info || rc == ERR_PROTOCOL))) {
-        rc = find_question(&c, question, info);
+        rc = identify(&c, node, g, info);
     }
     if (rc == 0 && o->db != 0) {
         rc = select_db(&c, o->db, info);
@@ -113,18 +189,19 @@ static void greet_gateway(const struct run_options *o, int64_t deadline_ms)
     }
 }
 
-enum monitor_question target_greet(struct run_options *o)
+struct monitor_servers target_greet(struct run_options *o)
 {
     /* Static, because it is too large for the stack. */
     static struct err_info errors[ENDPOINT_LIST_MAX];
     int64_t deadline_ms =
         clock_now_ms() + (int64_t)(o->load.timeout_ns / NS_PER_MS);
-    enum monitor_question question = MONITOR_NOTHING;
+    struct greeting g;
     bool answers[ENDPOINT_LIST_MAX] = {false}, any = false;
     (void)conn_names_prepare(&o->nodes, deadline_ms, &errors[0]);
     do {
+        g = (struct greeting){0};
         for (size_t i = 0; i < o->nodes.n_items; i++) {
-            answers[i] = greet(o, &o->nodes.items[i], &question, &errors[i]);
+            answers[i] = greet(o, &o->nodes.items[i], &g, &errors[i]);
             any |= answers[i];
         }
         clock_pause(any ? 0 : CLIENT_PAUSE_MS, deadline_ms);
@@ -137,31 +214,27 @@ enum monitor_question target_greet(struct run_options *o)
             live_note("warning: %s", errors[i].message);
         }
     }
+    check_roles(o, &g);
     if (o->load.has_gateway) {
         greet_gateway(o, clock_now_ms() + GREETING_MS);
     }
-    return question;
+    return g.servers;
 }
 
-/* Before 7.0, Redis takes only one argument in INFO and in CONFIG GET. */
-static void ask_setup(const struct endpoint *node, bool is_concordkv,
-                      struct setup_node *out)
+static void ask_setup(const struct endpoint *node, struct setup *s,
+                      struct setup_node *out, struct usage *u,
+                      unsigned position)
 {
-    const char *ask_info[] = {"INFO", "server", "persistence", "raft"};
-    const char *ask_config[2 + SETUP_OPTIONS] = {"CONFIG", "GET"};
     redisReply *facts = NULL, *config = NULL;
     struct conn c = {0};
     struct err_info info = {0, "the reply to INFO is no text"};
-    memcpy(ask_config + 2, setup_names, sizeof setup_names);
-    if (!is_concordkv) {
-        ask_config[2] = "appendfsync";
-    }
     if (conn_open(&c, node, clock_now_ms() + GREETING_MS, &info) == 0 &&
-        try_call(&c, ask_info, is_concordkv ? 4 : 1, &facts, &info) == 0 &&
+        try_call(&c, (const char *[]){"INFO"}, 1, &facts, &info) == 0 &&
         facts != NULL && facts->type == REDIS_REPLY_STRING) {
-        (void)try_call(&c, ask_config, is_concordkv ? 2 + SETUP_OPTIONS : 3,
-                       &config, &info);
-        setup_take(out, facts->str, config);
+        usage_take(u, position, facts->str, now_ns());
+        (void)try_call(&c, (const char *[]){"CONFIG", "GET", "*"}, 3, &config,
+                       &info);
+        setup_take(s, out, facts->str, config);
     } else {
         live_note("warning: the options of a node are unknown: %s",
                   info.message);
@@ -172,11 +245,11 @@ static void ask_setup(const struct endpoint *node, bool is_concordkv,
 }
 
 void target_ask_setup(const struct run_options *o, struct setup *s,
-                      enum setup_time time, bool is_concordkv)
+                      enum setup_time time, struct usage *u)
 {
-    for (size_t i = 0; i < o->nodes.n_items; i++) {
+    for (unsigned i = 0; i < o->nodes.n_items; i++) {
         struct setup_node *n = &s->nodes[time][i];
-        ask_setup(&o->nodes.items[i], is_concordkv, n);
+        ask_setup(&o->nodes.items[i], s, n, u, i);
         if (n->id == 0 && n->server[0] != '\0') {
             n->id = i + 1;
         }

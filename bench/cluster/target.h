@@ -12,14 +12,16 @@
 /* Connect to each node. If an address is a Sentinel port, replace it by the
  * port that has the data. Warns of nodes that do not answer. Exits the process
  * if no node answers within the timeout, or if a node refuses the login or the
- * certificate. Returns the command with which the monitor can find the leader:
- * INFO if the nodes support it, else ROLE, else none. */
-enum monitor_question target_greet(struct run_options *o);
+ * certificate. Also exits if the servers cannot take the load: a Sentinel, a
+ * Redis Cluster, or only replicas. Sets leader_only if one is a replica of
+ * Redis. The question of the result is INFO for ConcordKV, else ROLE, else
+ * none. */
+struct monitor_servers target_greet(struct run_options *o);
 
-/* Ask each node for its release and options. Warns of nodes that do not answer.
- */
+/* Ask each node for its release and options, and pass its INFO to u. Warns of
+ * nodes that do not answer. */
 void target_ask_setup(const struct run_options *o, struct setup *s,
-                      enum setup_time time, bool is_concordkv);
+                      enum setup_time time, struct usage *u);
 
 /* Delete every key that the load may have written. Tries the node at position
  * `leader` first, because a replica of Redis does not forward writes; -1: any.

@@ -1,32 +1,39 @@
 #include "bench/cluster/verdict.h"
 
-#include <stdlib.h>
-#include <string.h>
+#include <stdio.h>
 
-const char *const verdict_labels[VERDICT_COUNTS] = {
-    "acknowledged writes lost", "jobs pushed",       "jobs lost",
-    "jobs delivered twice",     "jobs never pushed", "jobs of unknown pops",
-    "jobs not drained",         "unknown pops"};
+#include <yajl/yajl_tree.h>
 
-/* The rest of the line that begins with the label; NULL: there is none. */
-static const char *find(const char *text, enum verdict_count count)
+const char *const verdict_members[VERDICT_COUNTS] = {
+    "lost",         "pushed",          "lost",        "delivered_twice",
+    "never_pushed", "of_unknown_pops", "not_drained", "unknown_pops"};
+
+static yajl_val find(yajl_val object, const char *name, yajl_type type)
 {
-    size_t size = strlen(verdict_labels[count]);
-    while ((text = strchr(text, '\n')) != NULL) {
-        if (strncmp(++text, verdict_labels[count], size) == 0) {
-            return text + size;
+    return yajl_tree_get(object, (const char *[]){name, NULL}, type);
+}
+
+static uint64_t count_in(yajl_val object, const char *name)
+{
+    yajl_val n = find(object, name, yajl_t_number);
+    return n != NULL ? (uint64_t)YAJL_GET_INTEGER(n) : 0;
+}
+
+bool verdict_parse(struct verdict *v, const char *json)
+{
+    yajl_val root = yajl_tree_parse(json, NULL, 0);
+    yajl_val text = find(root, "text", yajl_t_string);
+    yajl_val jobs = find(root, "jobs", yajl_t_object);
+    bool is_valid = text != NULL;
+    if (is_valid) {
+        (void)snprintf(v->text, sizeof v->text, "%s", text->u.string);
+        v->has_jobs = jobs != NULL;
+        v->has_keys = jobs == NULL || count_in(root, "keys") > 0;
+        for (enum verdict_count i = 0; i < VERDICT_COUNTS; i++) {
+            v->counts[i] = count_in(i == VERDICT_WRITES_LOST ? root : jobs,
+                                    verdict_members[i]);
         }
     }
-    return NULL;
-}
-
-bool verdict_has(const char *text, enum verdict_count count)
-{
-    return find(text, count) != NULL;
-}
-
-uint64_t verdict_get(const char *text, enum verdict_count count)
-{
-    const char *number = find(text, count);
-    return number != NULL ? strtoull(number, NULL, 10) : 0;
+    yajl_tree_free(root);
+    return is_valid;
 }

@@ -1,10 +1,11 @@
-/* Reads the counts in the text of concordkv-check. That text is the member
- * "verdict" of report.json in every release. Pure. */
+/* The result of concordkv-check, read from its JSON. Pure. */
 #ifndef BENCH_CLUSTER_VERDICT_H
 #define BENCH_CLUSTER_VERDICT_H
 
 #include <stdbool.h>
 #include <stdint.h>
+
+enum { VERDICT_TEXT_MAX = 4096 };
 
 enum verdict_count {
     VERDICT_WRITES_LOST,
@@ -18,11 +19,18 @@ enum verdict_count {
     VERDICT_COUNTS
 };
 
-/* The words before each count. */
-extern const char *const verdict_labels[VERDICT_COUNTS];
+/* The member of each count; those of jobs are in the object "jobs". */
+extern const char *const verdict_members[VERDICT_COUNTS];
 
-bool verdict_has(const char *text, enum verdict_count count);
-/* 0 if the text lacks that count. */
-uint64_t verdict_get(const char *text, enum verdict_count count);
+/* Zero bytes mean that nothing was checked. */
+struct verdict {
+    char text[VERDICT_TEXT_MAX]; /* for a person */
+    uint64_t counts[VERDICT_COUNTS];
+    bool has_keys, has_jobs; /* the history has requests of that kind */
+};
+
+/* Read the output of `concordkv-check --json`. Returns false, and leaves v
+ * unchanged, if it has another form. */
+bool verdict_parse(struct verdict *v, const char *json);
 
 #endif

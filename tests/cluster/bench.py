@@ -82,6 +82,9 @@ with tempfile.TemporaryDirectory() as folder:
     assert 'leader killed' in chart
     outage = re.search(r'^Longest outage: .* for ([\d.]+ ms)', done.stdout, re.M)[1]
     assert f'>Longest outage: {outage} (leader killed)<' in chart and f'>outage {outage}<' in chart
+    assert chart.index('Linearizable') < chart.index('sync always')
+    width = float(re.search(r'class="outage" d="M[\d.]+ 0h([\d.]+)', chart)[1])
+    assert width <= 1.6 + 720 * fault['write_outage_ms']['max'] / 1000 / report['seconds'], width
     heading = (out / 'report.txt').read_text().split('\n\n')[0]
     assert heading.startswith(f"ConcordKV {report['release']} on 3 nodes: sync always"), heading
     assert 'Load: 500 requests/s' in heading and 'Values: 102 bytes' in heading, heading
@@ -130,6 +133,10 @@ with tempfile.TemporaryDirectory() as folder:
     assert done.returncode == 0
     assert 'yes: 0 unknown' in json.loads(done.stdout)['verdict']
     assert json.loads(done.stdout)['jobs']['pushed'] > 0
+    usage = json.loads(done.stdout)['usage']
+    for role in 'leader', 'follower', 'gateway':
+        assert usage[role]['cpu_percent'] > 0 and usage[role]['peak_memory_bytes'] > 1 << 20, usage
+        assert (usage[role].get('written_bytes_per_second', 0) > 0) == (role != 'gateway'), usage
     for fault in json.loads(done.stdout)['occurrences']:
         assert fault['recovery_ms'] is None or fault['recovery_ms'] >= fault['write_outage_ms']
     lines = [json.loads(line) for line in (out / 'history.jsonl').open()]

@@ -11,6 +11,8 @@ import unittest
 import xml.etree.ElementTree as tree
 from pathlib import Path
 
+from testbed import Cluster
+
 BENCH = Path(sys.argv.pop(1)).resolve()
 OLD = Path(__file__).resolve().with_name('bench_1_2')
 TEXT = (OLD / 'report.json').read_text()
@@ -38,7 +40,9 @@ class Compare(unittest.TestCase):
         self.text = self.run_bench('--compare', *folders, '--out', 'out')
         self.assertIn((self.dir / 'out/compare.txt').read_text(), self.text)
         self.chart = list(tree.parse(self.dir / 'out/compare.svg').getroot().itertext())
-        rows = [re.split('  +', line) for line in self.text.split('\n\n')[1].splitlines()[1:]]
+        rows = [re.split('  +', line) for line in self.text.split('\n\n')[2].splitlines()[1:]]
+        self.conclusion = self.text.splitlines()[0]
+        self.assertIn(self.conclusion, ' '.join(filter(str.strip, self.chart)))
         for row in rows[:-1]:
             self.assertLessEqual(set(row[1:]), set(self.chart))
         return {row[0]: row[1:] for row in rows}
@@ -49,37 +53,85 @@ class Compare(unittest.TestCase):
         rows = self.compare(OLD, 'new')
         self.assertEqual([rows[name][0] for name in ('requests per second', 'p99 latency, ms')],
                          ['299', '58.72'])
-        self.assertNotIn('?', rows['median latency, ms'][1])  # the new run has its spread
         self.assertEqual(rows['failed requests'][0], '2')
-        self.assertEqual(rows['outage: kill, ms'], ['26.5', '-'])
+        self.assertEqual(rows['outage: kill, ms'], ['42.7', '-'])
         self.assertEqual(rows['jobs lost'], ['-', '0'])
         self.assertIn('server: ConcordKV 1.2.0 (A); ConcordKV ', self.text)
         self.assertIn('mix: get=50,set=50 (A); push=1,pop=1 (B)', self.text)
         self.assertNotIn('seed', self.text)
 
-    def test_only_differences_within_the_spread_are_noise(self):
-        self.report['spread_of_seconds'] = {'per_second': 20, 'p50_ms': 0.1, 'p99_ms': 1}
-        self.report['all'].update(per_second=310, p50_ms=3.801)
-        for fault in self.report['occurrences']:
-            fault['write_outage_ms'] += 20
-        near = self.save('near')
-        del self.report['spread_of_seconds']
-        for fault in self.report['occurrences']:
-            fault['write_outage_ms'] += 1000
-        far = self.save('far')
-        self.report['occurrences'] *= 2
-        rows = self.compare(OLD, near, far, self.save('repeated'))
-        self.assertEqual(rows['requests per second'][:3], ['299', '310 (noise)', '310 (+4%?)'])
-        self.assertEqual(rows['median latency, ms'][1], '3.80 (-50%)')
-        self.assertEqual(rows['outage: kill, ms'],
-                         ['26.5', '46.5 (noise)', '1046.5 (39.5x?)', '1046.5 (39.5x)'])
-        self.assertIn('The reports record the same settings', self.text)
+    def measured(self, name, sync, p50_ms):
+        self.report['all']['p50_ms'] = p50_ms
+        for nodes in self.report['node_options'].values():
+            for node in nodes:
+                node['sync'] = sync
+        return self.save(name)
+
+    def test_single_runs_differ_only_by_a_large_factor(self):
+        self.report['spread_of_seconds'] = {'per_second': 20, 'p50_ms': 2, 'p99_ms': 1}
+        first = self.measured('first', 'always', 8)
+        for p50_ms, cell, start in ((7, '7.00 (noise)', 'Nothing differs'),
+                                    (4, '4.00 (-50%?)', 'No difference is certain'),
+                                    (2, '2.00 (-75%)', 'Beyond the noise, B differs from A in '
+                                     'median latency (2.00 against 8.00 ms).')):
+            rows = self.compare(first, self.measured(f'{p50_ms}', 'batch', p50_ms))
+            self.assertEqual(rows['median latency, ms'], ['8.00', cell])
+            self.assertTrue(self.conclusion.startswith(start), self.conclusion)
 
     def test_slow_run_that_varies_by_its_own_size_is_no_noise(self):
         self.report['spread_of_seconds'] = {'per_second': 20, 'p50_ms': 1000, 'p99_ms': 1}
-        self.report['all'].update(p50_ms=889)
-        self.assertRegex(self.compare(OLD, self.save('slow'))['median latency, ms'][1],
-                         r'^889.00 \([\d.]+x\)$')
+        rows = self.compare(OLD, self.measured('slow', 'batch', 889))
+        self.assertRegex(rows['median latency, ms'][1], r'^889.00 \([\d.]+x\)$')
+
+    def test_runs_with_equal_settings_are_repeats_and_set_the_noise(self):
+        def repeat(sync, *values):
+            return [self.measured(f'{sync}{value}', sync, value) for value in values]
+
+        always = repeat('always', 8, 8.2, 7.8)
+        self.compare(always[0], *repeat('always', 4))
+        self.assertIn('repeats of the same settings', self.conclusion)
+        self.compare(*always, *repeat('batch', 6, 6.1, 5.9))
+        self.assertEqual(self.conclusion, 'Beyond the noise, D/E/F differs from A/B/C in '
+                         'median latency (6.00 against 8.00 ms).')
+        self.compare(*always, *repeat('interval', 3, 6, 9))
+        self.assertEqual(self.conclusion, 'Nothing differs beyond the noise.')
+
+    def test_median_of_two_outages_is_their_middle(self):
+        for fault, ms in zip(self.report['occurrences'], (10, 30), strict=True):
+            fault['write_outage_ms'] = ms
+        self.assertEqual(self.compare(self.save('two'), OLD)['outage: kill, ms'][0], '20.0')
+
+    def test_rows_of_zeros_become_one_line(self):
+        self.report['outcomes'].update(error=0, unknown=0)
+        self.assertNotIn('failed requests', self.compare(self.save('a'), self.save('b')))
+        self.assertIn('0 in all runs: failed requests, acknowledged writes lost.', self.text)
+        self.assertNotIn('failed requests', self.chart)
+
+    def test_pattern_that_matches_an_earlier_comparison_works_again(self):
+        self.save('a'), self.save('b')
+        for out in '.', 'inner', '.':
+            text = self.run_bench('--compare', *sorted(os.listdir(self.dir)), '--out', out)
+            self.assertIn('A: a\nB: b\n\n', text)
+        self.assertEqual(self.compare('a/report.json', 'b'), self.compare('a', 'b'))
+
+    def test_members_and_each_option_of_the_nodes_are_settings(self):
+        def measure(name, n, *options):
+            with Cluster(BENCH.with_name('concordctl'), BENCH.with_name('concordkv'), n,
+                         *options) as cluster:
+                return self.run_bench('-e', cluster.start().nodes[0].address, '--rate', '50',
+                                      '--keys', '5', '--warm-up', '0', '--timeout', '60s',
+                                      '--duration', '2s', '--out', name)
+
+        self.assertNotIn('will replace', measure('one', 1))
+        measure('other', 1)
+        self.compare('one', 'other')
+        self.assertIn('The reports record the same settings', self.text)
+        self.assertIn('will replace the report in other',
+                      measure('other', 3, '--script-timeout-ms', 999, '--cluster-name', 'sesame'))
+        self.compare('one', 'other')
+        self.assertIn('members: 1 (A); 3 (B)', self.text)
+        self.assertIn('script-timeout-ms: 30000 (A); 999 (B)', self.text)
+        self.assertNotRegex((self.dir / 'other/report.json').read_text(), r'sesame|127\.0\.')
 
     def test_losses_and_options_of_nodes_are_listed(self):
         verdict = self.report['verdict'].replace('lost   0', 'lost   7')
@@ -88,6 +140,7 @@ class Compare(unittest.TestCase):
         rows = self.compare(OLD, self.save('mixed'), OLD)
         self.assertEqual(rows['acknowledged writes lost'], ['0', '7', '0'])
         self.assertEqual(rows['check'], ['passed', 'FAILED', 'passed'])
+        self.assertIn('; check of B: FAILED.', self.conclusion)
         self.assertIn('differ:\n  sync: always (A, C); always or batch (B)\n\n', self.text)
 
     def test_report_that_an_editor_has_saved_is_read(self):

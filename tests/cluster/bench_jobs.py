@@ -1,5 +1,6 @@
 #!/usr/bin/python3
-"""concordkv-bench finds the jobs that a server drops, repeats or invents. By the recipe of
+"""concordkv-bench finds the jobs that a server drops, repeats or invents, and blames no
+Redis for a wrong address or an eviction. By the recipe of
 docs/MEASURING.md, it counts what a primary of Redis loses when it is cut off.
 REDIS_PROGRAM=valkey-check-rdb runs that recipe on Valkey. Argument: the program."""
 import collections
@@ -20,7 +21,7 @@ import unittest
 import xml.etree.ElementTree as tree
 from pathlib import Path
 
-from testbed import HOST, WAIT_S, ConfiguredRedis, Redis, until
+from testbed import HOST, WAIT_S, ConfiguredRedis, Redis, free_port, until
 
 BENCH = Path(sys.argv.pop(1)).resolve()
 MANUAL = Path(__file__).resolve().parents[2] / 'docs/MEASURING.md'
@@ -239,6 +240,82 @@ class Controls(Case):
 class Sentinel(ConfiguredRedis):
     def command(self, *options):
         return super().command('--sentinel', *options)
+
+
+class Servers(Case):
+    LOAD = '--rate', '500', '--keys', '20', '--mix', 'get=1,incr=1,push=2,pop=1', '--out', 'out'
+
+    def start(self, server):
+        self.enterContext(server).start()
+        until(server.info, 'Redis answers')
+        return server
+
+    def start_pair(self, *options):
+        primary = self.start(Redis(self.dir, '--repl-diskless-sync-delay', 0, *options))
+        replica = self.start(Redis(self.dir, '--replicaof', HOST, primary.port, *options,
+                                   label='replica'))
+        until(lambda: replica.info()['master_link_status'] == 'up', 'the replica follows')
+        return primary, replica
+
+    def measure(self, *servers):
+        self.begin('-e', ','.join(s.address for s in servers), *self.LOAD, '--until-stopped')
+
+    def await_load(self, server):
+        def count():
+            return int(server.info()['total_commands_processed']), server.call('DBSIZE')
+
+        first = count()[0]
+        until(lambda: count()[0] > first + 500 and count()[1] > 0, 'the load arrives')
+
+    def test_servers_that_cannot_take_the_load_are_refused(self):
+        primary, replica = self.start_pair()
+        sentinel = self.start(Sentinel(self.dir, f'sentinel monitor m {HOST} {primary.port} 1'))
+        shard = self.start(Redis(self.dir, '--cluster-enabled', 'yes', '--cluster-port',
+                                 free_port(), label='shard'))
+        other = self.start(Redis(self.dir, label='other'))
+        for servers, cause in (([sentinel], 'is a Sentinel'), ([shard], 'Redis Cluster'),
+                               ([replica], f'also give the primary, {primary.address}'),
+                               ([primary, replica, other], '2 endpoints are primaries')):
+            done = subprocess.run([BENCH, '-e', ','.join(s.address for s in servers), *self.LOAD],
+                                  cwd=self.dir, text=True, capture_output=True, timeout=120)
+            self.assertEqual(done.returncode, 2)
+            self.assertIn(cause, done.stderr)
+        for server in primary, shard, other:
+            self.assertNotIn('cmdstat_set', server.info('commandstats'))
+
+    def test_primary_with_a_replica_and_without_config_is_measured(self):
+        primary, replica = self.start_pair('--rename-command', 'CONFIG', '')
+        self.measure(replica, primary)
+        self.await_load(primary)
+        self.assertGreater(self.finish(0)['usage']['follower']['peak_memory_bytes'], 0)
+
+    def test_restarted_primary_is_not_followed(self):
+        primary, replica = self.start_pair()
+        self.measure(primary, replica)
+        primary.kill()
+        replica.call('REPLICAOF', 'NO', 'ONE')
+        self.await_text('node 2 leads after node 1')
+        primary.start()
+        until(lambda: 'cmdstat_role' in primary.info('commandstats'), 'the benchmark asks it')
+        self.await_load(replica)
+        self.assertNotIn('cmdstat_incr', primary.info('commandstats'))
+        self.assertNotIn('node 1 leads', (self.dir / 'printed').read_text())
+
+    def test_evicted_keys_are_not_lost_writes(self):
+        cache = self.start(Redis(self.dir, '--maxmemory-policy', 'allkeys-random',
+                                 '--masterauth', 'sesame'))
+        self.measure(cache)
+        self.await_load(cache)
+        cache.call('CONFIG', 'SET', 'maxmemory', 1)
+        until(lambda: int(cache.info()['evicted_keys']) > 20, 'Redis evicts')
+        cache.call('CONFIG', 'SET', 'maxmemory', 0)
+        report = self.finish(2)
+        self.assertGreater(report['evicted_keys'], 20)
+        self.assertIsNone(report['writes_lost'])
+        self.assertIn('Undecided: the server has evicted keys', self.text)
+        self.assertNotIn('writes lost', self.text)
+        self.assertEqual(report['node_options']['end'][0]['maxmemory-policy'], 'allkeys-random')
+        self.assertNotIn('sesame', json.dumps(report))
 
 
 class Recipe(Case):

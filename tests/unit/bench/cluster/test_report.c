@@ -49,12 +49,23 @@ static void test_report_backlog_of_an_outage_is_named(void **state)
     assert_non_null(strstr(report_backlog(&r, warning), "end of an outage"));
 }
 
+static void test_report_median_of_two_is_their_middle(void **state)
+{
+    uint64_t ns[] = {30, 10, 100};
+
+    (void)state;
+    assert_int_equal(report_median(&(struct report_times){ns, 0}), 0);
+    assert_int_equal(report_median(&(struct report_times){ns, 2}), 20);
+    assert_int_equal(report_median(&(struct report_times){ns, 3}), 30);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_report_outage_is_not_blamed_on_the_rate),
         cmocka_unit_test(test_report_rate_that_is_too_high_is_reported),
         cmocka_unit_test(test_report_backlog_of_an_outage_is_named),
+        cmocka_unit_test(test_report_median_of_two_is_their_middle),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
