@@ -554,7 +554,7 @@ static void draw_logs(const struct chart *c, const struct row *row, FILE *out)
 }
 
 static const char style[] =
-    ".fault{fill:#7a7f87;fill-opacity:.13}.outage{fill:#e5534b}"
+    ".fault{fill:#d4a72c;fill-opacity:.12}.outage{fill:#e5534b}"
     ".pointer{stroke:#7a7f87;stroke-width:.6}"
     ".name,.key{fill:#e5534b;font-weight:bold}"
     ".rate{fill:#2f81f7;fill-opacity:.7}.cut{fill:#2f81f7}"
