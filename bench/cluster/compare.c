@@ -128,6 +128,7 @@ static enum noise_verdict judge(size_t row, size_t group)
 static int decimals_of(size_t row)
 {
     static const int decimals[] = {[SAVED_LATENCY] = 2,
+                                   [SAVED_TAIL] = 2,
                                    [SAVED_OUTAGE] = 1,
                                    [SAVED_USAGE] = 1,
                                    [SAVED_COUNT] = 0};

@@ -4,11 +4,9 @@
 #include <math.h>
 
 /* The factor by which two single runs can differ on a busy machine. */
-static const double single_factors[] = {[SAVED_RATE] = 2,
-                                        [SAVED_LATENCY] = 3,
-                                        [SAVED_OUTAGE] = 3,
-                                        [SAVED_USAGE] = 2,
-                                        [SAVED_COUNT] = 3};
+static const double single_factors[] = {
+    [SAVED_RATE] = 2,   [SAVED_LATENCY] = 3, [SAVED_TAIL] = 20,
+    [SAVED_OUTAGE] = 3, [SAVED_USAGE] = 2,   [SAVED_COUNT] = 3};
 /* Repeats can agree by accident, so a smaller factor is always noise. */
 static const double factor_min = 1.1;
 /* Student's t for 99%, two-sided, by the degrees of freedom. */

@@ -304,6 +304,43 @@ static void take_load(const char *name, enum saved_kind kind,
     }
 }
 
+static void take_median_of(int kind)
+{
+    char name[SAVED_NAME_MAX];
+    yajl_val part = need(reading.root, op_names[kind], yajl_t_object);
+    bool is_long =
+        find(reading.root, "spread_of_seconds", yajl_t_object) != NULL;
+    (void)snprintf(name, sizeof name, "median of %s, ms", op_names[kind]);
+    if (number(part, "ok") > 0) {
+        add_measure(name, SAVED_LATENCY, number(part, "p50_ms"),
+                    is_long ? 0 : -1);
+    }
+}
+
+/* With about as many reads as writes, the median of all requests jumps between
+ * those of the two. So the reads and the most frequent write get their own. */
+static void take_medians(void)
+{
+    yajl_val mix = need(need(reading.root, "settings", yajl_t_object), "mix",
+                        yajl_t_object);
+    int write = OP_GET;
+    double most = 0;
+    for (int i = 0; i < OP_KINDS; i++) {
+        if (i != OP_GET && find(mix, op_names[i], yajl_t_any) != NULL &&
+            number(mix, op_names[i]) > most) {
+            most = number(mix, op_names[i]);
+            write = i;
+        }
+    }
+    bool is_mixed = most > 0 && number(mix, op_names[OP_GET]) > 0;
+    if (is_mixed) {
+        take_median_of(OP_GET);
+        take_median_of(write);
+    }
+    take_load("median latency, ms", is_mixed ? SAVED_TAIL : SAVED_LATENCY,
+              "p50_ms");
+}
+
 static void name_outage(yajl_val fault, char name[SAVED_NAME_MAX])
 {
     const char *cause = need(fault, "cause", yajl_t_string)->u.string;
@@ -443,15 +480,15 @@ void saved_read(struct saved *s, const char *folder)
     reading.root = parse_file(folder);
     bool has_writes = take_settings();
     take_load("requests per second", SAVED_RATE, "per_second");
-    take_load("median latency, ms", SAVED_LATENCY, "p50_ms");
-    take_load("p99 latency, ms", SAVED_LATENCY, "p99_ms");
+    take_medians();
+    take_load("p99 latency, ms", SAVED_TAIL, "p99_ms");
     take_outages(has_writes ? "write_outage_ms" : "read_outage_ms");
     take_usage("leader's processor, %", "cpu_percent", 1);
     take_usage("leader's memory, MiB", "peak_memory_bytes", 1 << 20);
-    take_usage("leader's writes, MiB/s", "written_bytes_per_second", 1 << 20);
+    take_usage("leader's writes, KiB/s", "written_bytes_per_second", 1 << 10);
     take_check();
     if (find(reading.root, "backlog_ms", yajl_t_any) != NULL) {
-        add_measure("backlog in the latency, ms", SAVED_LATENCY,
+        add_measure("backlog in the latency, ms", SAVED_TAIL,
                     number(reading.root, "backlog_ms"), -1);
     }
     yajl_tree_free(reading.root);

@@ -12,6 +12,8 @@ enum { SAVED_ITEMS_MAX = 512, SAVED_NAME_MAX = 64, SAVED_VALUE_MAX = 256 };
 enum saved_kind {
     SAVED_RATE,
     SAVED_LATENCY,
+    SAVED_TAIL, /* a latency that a few requests can decide */
+
     SAVED_OUTAGE,
     SAVED_USAGE,
     SAVED_COUNT

@@ -60,8 +60,9 @@ class Compare(unittest.TestCase):
         self.assertIn('mix: get=50,set=50 (A); push=1,pop=1 (B)', self.text)
         self.assertNotIn('seed', self.text)
 
-    def measured(self, name, sync, p50_ms):
+    def measured(self, name, sync, p50_ms, reads=0):
         self.report['all']['p50_ms'] = p50_ms
+        self.report['settings']['mix']['get'] = reads
         for nodes in self.report['node_options'].values():
             for node in nodes:
                 node['sync'] = sync
@@ -77,6 +78,15 @@ class Compare(unittest.TestCase):
             rows = self.compare(first, self.measured(f'{p50_ms}', 'batch', p50_ms))
             self.assertEqual(rows['median latency, ms'], ['8.00', cell])
             self.assertTrue(self.conclusion.startswith(start), self.conclusion)
+
+    def test_slower_writes_count_but_a_few_requests_do_not(self):
+        self.report['spread_of_seconds'] = {'per_second': 20, 'p50_ms': 2, 'p99_ms': 1}
+        first = self.measured('first', 'interval', 8, reads=50)
+        self.report['set']['p50_ms'] *= 10
+        self.report['all']['p99_ms'] *= 10
+        rows = self.compare(first, self.measured('second', 'always', 80, reads=50))
+        self.assertIn('(10.0x?)', rows['p99 latency, ms'][1])
+        self.assertRegex(self.conclusion, r'from A in median of set \([^)]*\)\.$')
 
     def test_slow_run_that_varies_by_its_own_size_is_no_noise(self):
         self.report['spread_of_seconds'] = {'per_second': 20, 'p50_ms': 1000, 'p99_ms': 1}
