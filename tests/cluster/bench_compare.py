@@ -30,8 +30,10 @@ class Compare(unittest.TestCase):
         return name
 
     def run_bench(self, *words, code=0):
+        # Without a PATH, no time goes into a PNG of each comparison.
+        env = {'PATH': '/nonexistent'} if words[0].startswith('--compare') else None
         done = subprocess.run([BENCH, *words], cwd=self.dir, text=True, capture_output=True,
-                              timeout=120)
+                              timeout=120, env=env and {**os.environ, **env})
         self.assertEqual(done.returncode, code, done.stdout + done.stderr)
         return done.stdout + done.stderr
 

@@ -74,8 +74,8 @@ class Storage(unittest.TestCase):
         report, text = self.run_bench(
             '--summary', '--fault', 'none:12', '--gap', '50ms', CONCORDKV_SYNC='interval',
             CONCORDKV_SEGMENT_BYTES='1m', CONCORDKV_SYNC_MODE='batch')
-        for words in ('nodes: sync interval', ', segment-bytes 1048576', 'power failure', 'in memory',
-                      'CONCORDKV_SYNC_MODE is not an option', '(no known fault'):
+        for words in ('nodes: sync interval', ', segment-bytes 1048576', 'power failure',
+                      'in memory', 'CONCORDKV_SYNC_MODE is not an option', '(no known fault'):
             self.assertIn(words, text)
         self.assertNotRegex(text, 'trailing-entries|mixes values|p99 ms')
         self.assertIn('p99 ms', (self.out / 'report.txt').read_text())
