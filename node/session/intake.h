@@ -10,7 +10,8 @@
  * Overload. A node is overloaded once reads or writes have been waiting for it
  * for INTAKE_OVERLOAD_MS without a break, and until none waits. The wait for a
  * commit does not count, because the node takes on more work during it. Nor
- * does the wait for a leader or a snapshot, up to INTAKE_OUTAGE_REQUESTS.
+ * does the wait for a leader or a snapshot, up to INTAKE_OUTAGE_REQUESTS. The
+ * wait for a dead leader counts until the node has noticed its death.
  *
  * Dropping. A client "gives up" if it ends its input after waiting in vain. It
  * may still read, or rely on its writes, so its requests keep their place. Only
