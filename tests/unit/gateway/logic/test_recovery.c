@@ -131,7 +131,7 @@ static void test_gateway_read_has_a_stamp_only_for_a_write(void **state)
         unsigned n_stamped;
     } rows[] = {{"GET a\nGET b\nINCR n\n", 0, LINK_STORES_READS, 2},
                 {"GET a\nGET b\n", 0, LINK_STORES_READS, 0},
-                {"INCR n\nGET a\n", 0, LINK_STORES_READS, 0},
+                {"INCR n\nGET a\n", 0, LINK_STORES_READS, 1},
                 {"TIME\nINCR n\n", 0, LINK_STORES_READS, 0},
                 {"TIME\nGET a\nINCR n\n", 0, LINK_STORES_READS, 0},
                 {"GET a\nINCR n\n", 0, 0, 0}, /* a node of 1.3 */
