@@ -286,6 +286,9 @@ static int refuse_option(const char *name, bool is_gateway,
     }
     if (is_gateway && !of_gateway) {
         err_add(info, DIRECTIVE_ON_NODES);
+    } else if (of_gateway && !is_gateway && strcmp(name, "endpoints") != 0) {
+        err_add(info, "without CONCORDKV_ENDPOINTS this server is a node, so "
+                      "remove it");
     } else {
         err_add(info, "replace it with ");
         err_add(info, wording_for(of_gateway ? "gateway" : "node", option,

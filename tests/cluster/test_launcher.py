@@ -122,7 +122,7 @@ class Launcher(unittest.TestCase):
             self.assertNotIn(SECRET, refusals[name])
         for name, remedy in (('endpoints', 'with CONCORDKV_ENDPOINTS'), ('data-dir', 'with dir'),
                              ('join', 'with CONCORDKV_JOIN'), ('id', 'remove it'),
-                             ('route', 'with CONCORDKV_GATEWAY_ROUTE')):
+                             ('route', 'this server is a node')):
             self.assertIn(remedy, refusals[name])
 
     def test_slowlog_takes_the_values_of_redis(self):
@@ -257,7 +257,7 @@ class Launcher(unittest.TestCase):
                 'requirepas', 'requirpass', 'bnid', 'usr', 'tls-groups', 'rdma-port',
                 'appendonyl', 'endpoint', 'data_dir',
                 'protected_mode', 'allowed-addresses', 'rename-commands', 'acl-file')},
-            '--sync interval': 'sync is an option of a node', '--tls': 'CONCORDKV_GATEWAY_TLS',
+            '--sync interval': 'sync is an option of a node', '--tls': 'this server is a node',
             '--preload-file rdb:f': '--restore', 'many': 'more than 1024 directives',
             f'--user default on >{SECRET}': 'ACL SETUSER', '--aclfile f': 'aclfile is not',
             f'--rename-command CONFIG {SECRET}': 'rename-command is', '--slaveof a 1': 'slaveof is',
