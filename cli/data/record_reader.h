@@ -21,7 +21,7 @@
 
 #define RECORD_OTHER_DBS                                                       \
     "the input has other databases than that of the URL or shell; select "     \
-    "database 0 to import all, or choose one with --db"
+    "database 0 to import all, or give --db to export and import"
 
 /* What was read in one of two possible ways. */
 enum record_note {
