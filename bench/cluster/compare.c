@@ -32,7 +32,7 @@ static struct {
     /* The measures that are 0 in all runs; they have no row. */
     const char *zeros[SAVED_ITEMS_MAX];
     size_t n_zeros;
-    size_t groups[COMPARE_RUNS_MAX]; /* the first run with the same settings */
+    size_t groups[COMPARE_RUNS_MAX]; /* the run that it repeats, or itself */
     size_t n_groups;
 } comparison;
 
@@ -77,8 +77,7 @@ static void find_rows(enum saved_kind kind)
     }
 }
 
-/* Whether b has each setting of a, with the same value. */
-static bool has_settings_of(const struct saved *a, const struct saved *b)
+static bool has_same_settings(const struct saved *a, const struct saved *b)
 {
     for (size_t i = 0; i < a->n_settings; i++) {
         const struct saved_setting *own = saved_setting(b, a->settings[i].name);
@@ -86,7 +85,23 @@ static bool has_settings_of(const struct saved *a, const struct saved *b)
             return false;
         }
     }
-    return true;
+    return a->n_settings == b->n_settings;
+}
+
+/* No report shows the machine, disk or network. So equal settings do not make a
+ * repeat if the speed differs by more than that of single runs can. */
+static bool is_repeat(const struct saved *a, const struct saved *b)
+{
+    for (size_t i = 0; i < a->n_measures; i++) {
+        const struct saved_measure *m = &a->measures[i];
+        struct noise_group x = {{m}, 1}, y = {{saved_measure(b, m->name)}, 1};
+        if ((m->kind == SAVED_RATE || m->kind == SAVED_LATENCY) &&
+            y.items[0] != NULL && noise_judge(&x, &y) == NOISE_BEYOND) {
+            return false;
+        }
+    }
+    return a->has_all_settings && b->has_all_settings &&
+           has_same_settings(a, b);
 }
 
 /* Returns the number of groups. */
@@ -96,8 +111,8 @@ static size_t find_groups(void)
     size_t n_groups = 0;
     for (size_t run = 0; run < comparison.n_runs; run++) {
         size_t first = 0;
-        while (!has_settings_of(&runs[first], &runs[run]) ||
-               !has_settings_of(&runs[run], &runs[first])) {
+        while (first < run && (comparison.groups[first] != first ||
+                               !is_repeat(&runs[first], &runs[run]))) {
             first++;
         }
         comparison.groups[run] = first;
@@ -237,7 +252,7 @@ static void print_conclusion(FILE *out)
     } else if (!print_differences(out)) {
         (void)fputs(any_cell_has("?")
                         ? "No difference is certain; repeat each run to decide "
-                          "those with a ?"
+                          "those with a question mark"
                         : "Nothing differs beyond the noise",
                     out);
     }
@@ -320,11 +335,18 @@ static void print_settings(FILE *out)
         }
     }
     if (head[0] != '\0') {
-        (void)fputs(comparison.n_groups == 1
-                        ? "The reports record the same settings.\n"
-                        : "Some reports lack settings that others record, so "
-                          "these may differ.\n",
-                    out);
+        bool is_same = true;
+        for (size_t run = 1; run < comparison.n_runs; run++) {
+            is_same &=
+                has_same_settings(comparison.runs, &comparison.runs[run]);
+        }
+        (void)fputs(
+            comparison.n_groups == 1 ? "The reports record the same settings.\n"
+            : is_same ? "The recorded settings are equal, but others, or the "
+                        "machines, may differ.\n"
+                      : "Some reports lack settings that others record, so "
+                        "these may differ.\n",
+            out);
     }
 }
 

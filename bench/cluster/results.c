@@ -73,8 +73,8 @@ void results_warn_of_replacing(void)
 {
     char path[PATH_MAX];
     if (access(path_of("report.json", path), F_OK) == 0) {
-        live_note("warning: this run will replace the report in %s; to keep "
-                  "it, give another --out",
+        live_note("warning: this run will replace the report in %s when it "
+                  "ends; copy it now to keep it",
                   shown);
     }
 }

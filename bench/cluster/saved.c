@@ -168,11 +168,27 @@ static bool has_part(const char *text, const char *part, const char *separator)
     return true;
 }
 
-/* Add a value to a setting. One of the nodes gets each value only once. */
+/* Insert a part into a sorted list of the form "a or b". */
+static void insert_sorted(char list[SAVED_VALUE_MAX], const char *part)
+{
+    static const char separator[] = " or ";
+    char old[SAVED_VALUE_MAX];
+    const char *rest = memcpy(old, list, sizeof old);
+    while (rest != NULL && strcmp(rest, part) < 0) {
+        rest = strstr(rest, separator);
+        rest = rest != NULL ? rest + strlen(separator) : NULL;
+    }
+    size_t n = rest != NULL ? (size_t)(rest - old) : strlen(old);
+    (void)!snprintf(list + n, SAVED_VALUE_MAX - n, "%s%s%s%s",
+                    rest == NULL && n > 0 ? separator : "", part,
+                    rest != NULL ? separator : "", rest != NULL ? rest : "");
+}
+
+/* Add a value to a setting. The order of the nodes has no meaning, so one of
+ * theirs gets each value only once. */
 static void add_setting(const char *raw_name, const char *raw, bool is_of_nodes)
 {
     struct saved *s = reading.run;
-    const char *separator = is_of_nodes ? " or " : ",";
     char name[SAVED_NAME_MAX], value[SAVED_VALUE_MAX];
     if (raw == NULL || raw[0] == '\0') {
         return;
@@ -189,19 +205,21 @@ static void add_setting(const char *raw_name, const char *raw, bool is_of_nodes)
     size_t used = strlen(to->value);
     memcpy(to->name, name, sizeof name);
     to->is_of_nodes = is_of_nodes;
-    if (!is_of_nodes || !has_part(to->value, value, separator)) {
+    if (!is_of_nodes) {
         (void)snprintf(to->value + used, sizeof to->value - used, "%s%s",
-                       used > 0 ? separator : "", value);
+                       used > 0 ? "," : "", value);
+    } else if (!has_part(to->value, value, " or ")) {
+        insert_sorted(to->value, value);
     }
 }
 
-/* The members that are left out differ between any two runs or nodes. */
+/* The members that are left out only tell runs or nodes apart. */
 static void take_members(yajl_val object, bool is_of_nodes)
 {
     for (size_t i = 0; YAJL_IS_OBJECT(object) && i < n_items(object); i++) {
         const char *name = object->u.object.keys[i];
         yajl_val v = object->u.object.values[i];
-        if (has_part("seed node", name, " ")) {
+        if (has_part("seed prefix node port", name, " ")) {
             continue;
         }
         add_setting(name, text_of(v), is_of_nodes);
@@ -236,6 +254,9 @@ static bool take_settings(void)
     yajl_val options = find(reading.root, "node_options", yajl_t_object);
     char share[SAVED_VALUE_MAX];
     bool has_writes = false;
+    reading.run->has_all_settings =
+
+        find(reading.root, "usage", yajl_t_any) != NULL;
     take_server();
     add_setting("members",
                 text_of(find(reading.root, "members", yajl_t_number)), true);
@@ -381,12 +402,14 @@ static void take_outages(const char *member)
     }
 }
 
-static void take_usage(const char *name, const char *member, double unit)
+static void take_usage(const char *name, const char *member, double unit,
+                       double spread)
 {
     yajl_val leader = find(find(reading.root, "usage", yajl_t_object), "leader",
                            yajl_t_object);
     if (find(leader, member, yajl_t_number) != NULL) {
-        add_measure(name, SAVED_USAGE, number(leader, member) / unit, 0);
+        add_measure(name, SAVED_USAGE, number(leader, member) / unit,
+                    spread / unit);
     }
 }
 
@@ -483,9 +506,11 @@ void saved_read(struct saved *s, const char *folder)
     take_medians();
     take_load("p99 latency, ms", SAVED_TAIL, "p99_ms");
     take_outages(has_writes ? "write_outage_ms" : "read_outage_ms");
-    take_usage("leader's processor, %", "cpu_percent", 1);
-    take_usage("leader's memory, MiB", "peak_memory_bytes", 1 << 20);
-    take_usage("leader's writes, KiB/s", "written_bytes_per_second", 1 << 10);
+    take_usage("leader's processor, %", "cpu_percent", 1, 0);
+    take_usage("leader's memory, MiB", "peak_memory_bytes", 1 << 20, 0);
+    /* A node zeroes its log ahead, some MiB at a time. */
+    take_usage("leader's writes, KiB/s", "written_bytes_per_second", 1 << 10,
+               (4 << 20) / fmax(number(reading.root, "seconds"), 1));
     take_check();
     if (find(reading.root, "backlog_ms", yajl_t_any) != NULL) {
         add_measure("backlog in the latency, ms", SAVED_TAIL,

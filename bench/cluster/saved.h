@@ -42,6 +42,7 @@ struct saved {
     struct saved_measure measures[SAVED_ITEMS_MAX];
     struct saved_setting settings[SAVED_ITEMS_MAX];
     size_t n_measures, n_settings;
+    bool has_all_settings; /* a report before 1.4 has only some */
 };
 
 /* Whether a path is something that the benchmark writes alongside its reports,

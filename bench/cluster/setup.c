@@ -290,11 +290,25 @@ static void print_change(const struct setup *s, size_t position,
     }
 }
 
+static bool has_changed(const struct setup *s, unsigned option)
+{
+    for (size_t k = 0; k < s->n_nodes; k++) {
+        const char *from = s->nodes[SETUP_START][k].values[option];
+        const char *to = s->nodes[SETUP_END][k].values[option];
+        if (from[0] != '\0' && to[0] != '\0' && strcmp(from, to) != 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Nodes may differ on purpose, as in their priority. The heading shows that. */
 void setup_warn(const struct setup *s, FILE *out)
 {
     const char *values[SETUP_TIMES * ENDPOINT_LIST_MAX];
     for (unsigned i = 0; i < s->n_names; i++) {
-        if (find_values(s, i, values) > 1 && is_notable(s, i)) {
+        if (i == SYNC ? find_values(s, i, values) > 1
+                      : is_notable(s, i) && has_changed(s, i)) {
             (void)fprintf(out, "Warning: the run mixes values of %s",
                           s->names[i]);
             for (size_t k = 0; k < s->n_nodes; k++) {

@@ -72,6 +72,7 @@ static int find_question(struct conn *c, enum monitor_question *question,
 struct greeting {
     struct monitor_servers servers;
     size_t n_primaries, n_replicas;  /* of Redis */
+    char run_id[INFO_TEXT_MAX];      /* of the last primary */
     char primary[2 * INFO_TEXT_MAX]; /* that a replica names; escaped */
 };
 
@@ -92,6 +93,7 @@ static void take_redis(struct greeting *g, const struct endpoint *node,
                        const char *info)
 {
     char host[INFO_TEXT_MAX], port[8], address[sizeof host + sizeof port];
+    char id[sizeof g->run_id] = "";
     if (has_mode(info, "sentinel")) {
         die("%s:%u is a Sentinel, which has no data; give the addresses of the "
             "primary and its replicas",
@@ -102,7 +104,12 @@ static void take_redis(struct greeting *g, const struct endpoint *node,
             "benchmark does not follow; give a server without cluster mode",
             node->host, (unsigned)node->port);
     }
-    g->n_primaries += has_value(info, "role", "master");
+    /* Several proxies can lead to one primary. */
+    if (has_value(info, "role", "master") &&
+        strcmp(info_text(info, "run_id", id, sizeof id), g->run_id) != 0) {
+        g->n_primaries++;
+        memcpy(g->run_id, id, sizeof id);
+    }
     if (has_value(info, "role", "slave")) {
         g->n_replicas++;
         (void)snprintf(address, sizeof address, "%s:%s",
@@ -138,9 +145,13 @@ static void check_roles(struct run_options *o, const struct greeting *g)
         die("--no-watch cannot be used with a replica; give only the primary");
     }
     o->load.leader_only |= g->n_replicas > 0;
-    if (g->n_primaries > 1 && o->load.leader_only) {
+    if (g->n_primaries > 1) {
         die("%zu endpoints are primaries; give one primary and its replicas",
             g->n_primaries);
+    }
+    if (!g->servers.has_info) {
+        live_note("warning: without INFO, the evictions and replicas of a "
+                  "Redis count as its faults; allow this user +info");
     }
 }
 

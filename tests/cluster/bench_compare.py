@@ -99,6 +99,9 @@ class Compare(unittest.TestCase):
         def repeat(sync, *values):
             return [self.measured(f'{sync}{value}', sync, value) for value in values]
 
+        self.compare(*repeat('old', 8, 4))
+        self.assertNotIn('repeats of', self.conclusion)
+        self.report['usage'] = {}
         always = repeat('always', 8, 8.2, 7.8)
         self.compare(always[0], *repeat('always', 4))
         self.assertIn('repeats of the same settings', self.conclusion)
@@ -107,6 +110,22 @@ class Compare(unittest.TestCase):
                          'median latency (6.00 against 8.00 ms).')
         self.compare(*always, *repeat('interval', 3, 6, 9))
         self.assertEqual(self.conclusion, 'Nothing differs beyond the noise.')
+
+    def test_far_server_with_equal_settings_is_no_repeat(self):
+        self.report.update(usage={}, spread_of_seconds={'per_second': 20, 'p50_ms': 2, 'p99_ms': 1})
+        rows = self.compare(self.measured('near', 'always', 2), self.measured('far', 'always', 60))
+        self.assertEqual(rows['median latency, ms'], ['2.00', '60.00 (30.0x)'])
+
+    def test_order_of_nodes_and_prefix_do_not_split_repeats(self):
+        self.report['usage'] = {}
+        for name in '213', '321', '132':
+            for nodes in self.report['node_options'].values():
+                for node, priority in zip(nodes, name, strict=True):
+                    node['leader-priority'] = priority
+            self.report['settings']['prefix'] = name
+            self.save(name)
+        self.compare('213', '321', '132')
+        self.assertIn('repeats of the same settings', self.conclusion)
 
     def test_median_of_two_outages_is_their_middle(self):
         for fault, ms in zip(self.report['occurrences'], (10, 30), strict=True):

@@ -275,6 +275,7 @@ class Servers(Case):
         other = self.start(Redis(self.dir, label='other'))
         for servers, cause in (([sentinel], 'is a Sentinel'), ([shard], 'Redis Cluster'),
                                ([replica], f'also give the primary, {primary.address}'),
+                               ([primary, other], '2 endpoints are primaries'),
                                ([primary, replica, other], '2 endpoints are primaries')):
             done = subprocess.run([BENCH, '-e', ','.join(s.address for s in servers), *self.LOAD],
                                   cwd=self.dir, text=True, capture_output=True, timeout=120)
