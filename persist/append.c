@@ -168,7 +168,8 @@ static int refuse(struct wal_private *w, uint64_t lacking,
                : err_set(info, ERR_NOSPACE,
                          "cannot append to the log in %s: no space left on the "
                          "device, except for a compaction; %llu bytes are "
-                         "lacking: free them, or delete keys and compact",
+                         "lacking: free them on the device, or delete as many "
+                         "bytes of data and then call wal_compact_logs",
                          w->dir, (unsigned long long)lacking);
 }
 

@@ -152,6 +152,8 @@ void compact_space_plan(struct wal_private *w)
     p->spare_bytes =
         (int64_t)p->volume_bytes -
         (int64_t)(2 * log.segment_bytes_min + files + base + MARGIN_BYTES);
+    p->unused_bytes = p->spare_bytes + (int64_t)(base + e->chain_plain_bytes -
+                                                 w->counters.chain_bytes);
     /* A segment is released only when all of it has become deltas. */
     p->left_bytes =
         number_max(number_excess(base + MARGIN_BYTES,
@@ -165,45 +167,61 @@ void compact_space_plan(struct wal_private *w)
                        state_of(w) == SPACE_QUOTA ? UINT64_MAX : p->left_bytes);
 }
 
+/* Return the space that appended bytes take, in a delta and in the base. */
+static uint64_t cost_of(uint64_t bytes)
+{
+    return bytes + compact_space_most(bytes, NULL);
+}
+
 struct mix {
     uint64_t n_deletions;
+    uint64_t freed_min, freed_max; /* by the deletions, in bytes */
     uint64_t set_bytes; /* of the other operations; 0: there are none */
 };
 
-static struct mix mix_of(const struct entry *e)
+static struct mix mix_of(const struct wal_private *w, const struct entry *e)
 {
-    struct mix m = {0, 0};
+    struct mix m = {0, 0, 0, 0};
+    uint64_t bytes;
 
     for (struct entry rest = *e, op; entry_next(&rest, &op);) {
-        m.n_deletions += op.kind == ENTRY_DEL;
-        m.set_bytes += op.kind == ENTRY_DEL ? 0 : entry_size_in_batch(&op);
+        if (op.kind != ENTRY_DEL) {
+            m.set_bytes += entry_size_in_batch(&op);
+            continue;
+        }
+        m.n_deletions++;
+        if (w->estimate.live.unit > 0) {
+            bool is_exact =
+                live_find(&w->estimate.live,
+                          checksum(op.key.data, op.key.size, 0), &bytes);
+
+            m.freed_min += is_exact ? bytes : 0;
+            m.freed_max += bytes;
+        }
     }
     return m;
 }
 
-/* Whether an entry makes the data smaller. The size of a deleted key is not
- * known, so it counts as the mean. The sample shows if that was wrong: the data
- * have then grown since the space ran out. */
-static bool shrinks(struct wal_private *w, struct mix m)
+/* Whether an entry may use the space for a base; see "Full disk" in README.md.
+ * The answer depends only on the files, so an open renews no allowance. */
+static bool counts_as_deletion(const struct wal_private *w, struct mix m)
 {
-    const struct live *live = &w->estimate.live;
-    struct space_plan *p = &w->compaction.plan;
-
-    if (m.set_bytes == 0 || m.n_deletions == 0) {
+    if (m.set_bytes == 0 || m.freed_max < m.set_bytes) {
         return m.set_bytes == 0;
     }
-    p->live_bytes = p->live_bytes == 0 ? live_bytes(live) : p->live_bytes;
-    return m.set_bytes / m.n_deletions < live_mean_bytes(live) &&
-           live_bytes(live) < p->live_bytes + LIVE_SPARE_UNITS * live->unit;
+    uint64_t cost = cost_of(m.set_bytes);
+    uint64_t rest = live_capped_bytes(&w->estimate.live, cost / m.n_deletions,
+                                      m.freed_min < cost);
+
+    return w->compaction.plan.unused_bytes >= (int64_t)(cost + rest * 4 / 3);
 }
 
-/* Each byte takes space in a delta, and in the base. A batch that also deletes
- * may only move data, as the worker of a queue does, so it gets the loan. */
+/* A batch that also deletes may only move data, as the worker of a queue does,
+ * so it gets the loan. */
 uint64_t compact_space_admit(struct wal_private *w, const struct entry *e)
 {
     struct space_plan *p = &w->compaction.plan;
-    uint64_t size = entry_size(e) + RAFTLOG_ENTRY_OVERHEAD;
-    int64_t cost = (int64_t)(size + compact_space_most(size, NULL));
+    int64_t cost = (int64_t)cost_of(entry_size(e) + RAFTLOG_ENTRY_OVERHEAD);
     uint64_t lacking = 0;
 
     if (__atomic_sub_fetch(&p->credit_bytes, cost, __ATOMIC_RELAXED) >= 0) {
@@ -213,13 +231,11 @@ uint64_t compact_space_admit(struct wal_private *w, const struct entry *e)
     compact_space_plan(w);
     int64_t credit = (p->spare_bytes - cost) / 2;
 
-    if (p->spare_bytes >= cost) {
-        p->live_bytes = 0;
-    } else {
-        struct mix m = mix_of(e);
+    if (p->spare_bytes < cost) {
+        struct mix m = mix_of(w, e);
 
         cost -= m.n_deletions > 0 ? (int64_t)p->loan_bytes : 0;
-        if (!shrinks(w, m) && p->spare_bytes < cost) {
+        if (p->spare_bytes < cost && !counts_as_deletion(w, m)) {
             lacking = (uint64_t)(cost - p->spare_bytes);
         }
     }
@@ -255,7 +271,7 @@ bool compact_space_lend(struct wal_private *w, const struct entry *e)
 {
     struct space_plan *p = &w->compaction.plan;
     bool lends =
-        !p->is_lent && (!compact_can_run(w) || mix_of(e).n_deletions > 0);
+        !p->is_lent && (!compact_can_run(w) || mix_of(w, e).n_deletions > 0);
 
     p->is_lent |= lends;
     return lends; /* the next try measures the disk */

@@ -181,7 +181,7 @@ struct space_plan {
     uint64_t left_bytes;   /* the log leaves them free */
     int64_t spare_bytes;   /* beyond the needs of the next base; < 0: lacking */
     uint64_t loan_bytes;   /* of these needs, which deletions may use */
-    uint64_t live_bytes;   /* when the space ran out; 0: it has not */
+    int64_t unused_bytes;  /* once the log has become deltas */
     int64_t wanted_bytes; /* spare bytes for the last append that was refused */
     int64_t
         credit_bytes; /* atomic; may be appended until the next measurement */

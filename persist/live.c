@@ -8,9 +8,9 @@ enum { UNIT_MIN = 4096, RECORD_OVERHEAD = 16 };
 
 static const char magic[] = "CKVLIVE1";
 
-static uint8_t *bucket(struct live *l, uint64_t hash)
+static size_t bucket(uint64_t hash)
 {
-    return &l->n_in_bucket[(hash >> 48) % LIVE_BUCKETS];
+    return (hash >> 48) % LIVE_BUCKETS;
 }
 
 static bool is_sampled(const struct live *l, uint64_t hash, uint32_t size)
@@ -18,9 +18,20 @@ static bool is_sampled(const struct live *l, uint64_t hash, uint32_t size)
     return (hash & (l->unit - 1)) < size;
 }
 
+/* Return the index of a key; n_keys if it is not in the sample. */
+static unsigned find(const struct live *l, uint64_t hash)
+{
+    unsigned i = l->n_in_bucket[bucket(hash)] > 0 ? 0 : l->n_keys;
+
+    while (i < l->n_keys && l->hashes[i] != hash) {
+        i++;
+    }
+    return i;
+}
+
 static void drop(struct live *l, unsigned i)
 {
-    --*bucket(l, l->hashes[i]);
+    l->n_in_bucket[bucket(l->hashes[i])]--;
     l->n_keys--;
     l->hashes[i] = l->hashes[l->n_keys];
     l->sizes[i] = l->sizes[l->n_keys];
@@ -28,7 +39,7 @@ static void drop(struct live *l, unsigned i)
 
 static void add(struct live *l, uint64_t hash, uint32_t size)
 {
-    ++*bucket(l, hash);
+    l->n_in_bucket[bucket(hash)]++;
     l->hashes[l->n_keys] = hash;
     l->sizes[l->n_keys++] = size;
     l->size_max = size > l->size_max ? size : l->size_max;
@@ -55,12 +66,11 @@ void live_update(struct live *l, uint64_t hash, bool exists, size_t bytes)
     if (!is_sampled(l, hash, size > l->size_max ? size : l->size_max)) {
         return;
     }
-    for (unsigned i = *bucket(l, hash) > 0 ? l->n_keys : 0; i-- > 0;) {
-        if (l->hashes[i] == hash) {
-            l->dropped_bytes += number_max(l->sizes[i], l->unit);
-            drop(l, i);
-            break;
-        }
+    unsigned i = find(l, hash);
+
+    if (i < l->n_keys) {
+        l->dropped_bytes += number_max(l->sizes[i], l->unit);
+        drop(l, i);
     }
     if (exists && l->unit > 0 && is_sampled(l, hash, size)) {
         add(l, hash, size);
@@ -77,17 +87,27 @@ uint64_t live_bytes(const struct live *l)
     return bytes;
 }
 
-/* A key that is smaller than the unit stands for several. The last keys can all
- * be missing in the sample. */
-uint64_t live_mean_bytes(const struct live *l)
+bool live_find(const struct live *l, uint64_t hash, uint64_t *bytes_max)
 {
-    uint64_t n = 0;
+    unsigned i = find(l, hash);
+
+    *bytes_max = i < l->n_keys ? l->sizes[i] : hash & (l->unit - 1);
+    return i < l->n_keys;
+}
+
+/* A key that is smaller than the unit stands for several. */
+uint64_t live_capped_bytes(const struct live *l, uint64_t cap, bool with_small)
+{
+    uint64_t bytes = 0;
 
     for (unsigned i = 0; i < l->n_keys; i++) {
-        n += number_max(l->unit / number_max(l->sizes[i], 1), 1);
+        uint64_t weight = number_max(l->sizes[i], l->unit);
+
+        bytes += l->sizes[i] > cap ? weight * cap / l->sizes[i]
+                 : with_small      ? weight
+                                   : 0;
     }
-    return n == 0 ? l->size_max
-                  : (live_bytes(l) - LIVE_SPARE_UNITS * l->unit) / n;
+    return bytes;
 }
 
 size_t live_encode(const struct live *l, const struct snapshot_file *last,

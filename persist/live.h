@@ -40,8 +40,12 @@ void live_clear(struct live *l);
 void live_update(struct live *l, uint64_t hash, bool exists, size_t bytes);
 /* Return the size as uncompressed records; it errs on the large side. */
 uint64_t live_bytes(const struct live *l);
-/* Return the mean size of a key with its value. */
-uint64_t live_mean_bytes(const struct live *l);
+/* Whether the sample has a key. *bytes_max is then its size; otherwise the key
+ * is missing, or has at most that size. The unit must be known. */
+bool live_find(const struct live *l, uint64_t hash, uint64_t *bytes_max);
+/* Return the size of the data if each key above `cap` bytes had only that size.
+ * The other keys count only with `with_small`. */
+uint64_t live_capped_bytes(const struct live *l, uint64_t cap, bool with_small);
 
 /* Encode the sample for a chain that ends with `last`. Returns the size. */
 size_t live_encode(const struct live *l, const struct snapshot_file *last,

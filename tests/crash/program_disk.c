@@ -167,6 +167,31 @@ static bool try_job(unsigned i, unsigned value_bytes)
     return true;
 }
 
+/* Batches delete a missing key and set a new one, across several opens. */
+static void grow_with_batches(unsigned value_bytes)
+{
+    enum { BATCHES_MAX = 200, REFUSALS_MAX = 5, PER_OPEN = 20 };
+    unsigned n = 0, n_refused = 0;
+    trace("grow with batches");
+    for (unsigned key = SMALL_KEYS;
+         key + 1 < MAP_KEYS && n < BATCHES_MAX && n_refused < REFUSALS_MAX;
+         key++) {
+        if (store.stamps[key] != 0 || store.stamps[key + 1] != 0) {
+            continue;
+        }
+        n_refused +=
+            !try_op((struct op){.key = key,
+                                .n_more = 1,
+                                .deletions = 1,
+                                .stamp = map_stamp(++p->serial, value_bytes)});
+        if (++n % PER_OPEN == 0) {
+            close_handles();
+            open_handles();
+            start_compaction();
+        }
+    }
+}
+
 /* A queue takes up to half of the volume, and keeps its length while as much as
  * the volume passes through it. Then it may grow until it is refused. */
 static void fill_with_queue(void)
@@ -184,6 +209,9 @@ static void fill_with_queue(void)
     world->seen.churns += next == length + n_fitting;
     for (unsigned i = 0; grows && try_job(next + i, value_bytes); i++) {
         EXPECT(i < n_fitting);
+    }
+    if (grows && draw(3) != 0) {
+        grow_with_batches(value_bytes / ONE_OF(2, 10));
     }
     world->seen.filled_volumes += grows;
     world->seen.uneven_queues += p->n_copies > 1;

@@ -192,8 +192,13 @@ static void remove_data(wal_t *wal)
 /* Delete a key of change_jobs, and set another key in the same batch. */
 static int finish_job(wal_t *wal, unsigned job, uint64_t key, size_t size)
 {
-    static const char value[2000];
+    static char value[2000];
+    static unsigned random = 1;
     unsigned old = job * 2654435761U;
+    for (size_t k = 0; k < size; k++) {
+        random = random * 1103515245 + 12345;
+        value[k] = (char)(random >> 24);
+    }
     const wal_op_t ops[] = {{WAL_OP_DEL, &old, sizeof old, NULL, 0},
                             {WAL_OP_SET, &key, sizeof key, value, size}};
     return append_or_compact(wal, ops, 2);
@@ -226,6 +231,87 @@ static void test_shared_volume_accepts_batches_that_shrink(void **state)
         assert_int_equal(finish_job(&wal, i, 0, 8), 0);
     }
     assert_int_equal(change_jobs(&wal, 0, 100, 4000), 0);
+    remove_data(&wal);
+}
+
+/* The batches delete missing keys, and the program skips those that fail. */
+static void test_small_volume_survives_batches_that_grow(void **state)
+{
+    enum { PER_OPEN = 20, OPENS_MAX = 200 };
+    unsigned n_jobs = 0, n = 0, n_passed = 1;
+    wal_t wal;
+    (void)state;
+    small_disk_leave(&disk, 8 * MIB);
+    open_data(&wal);
+    while (change_jobs(&wal, n_jobs, 10, 4000) == 0) {
+        n_jobs += 10;
+    }
+    for (unsigned n_opens = 0; n_passed > 0; n_opens++) {
+        assert_true(n_opens < OPENS_MAX);
+        assert_int_equal(wal_destroy(&wal), 0);
+        open_data(&wal);
+        n_passed = 0;
+        for (unsigned i = 0; i < PER_OPEN && i < n_passed + 5; i++, n++) {
+            n_passed += finish_job(&wal, n_jobs + n, n, 1500) == 0;
+        }
+    }
+    for (unsigned i = 0; i < n_jobs; i += 10) {
+        assert_int_equal(change_jobs(&wal, i, 10, 0), 0);
+    }
+    assert_int_equal(change_jobs(&wal, 0, 100, 4000), 0);
+    remove_data(&wal);
+}
+
+/* Most keys are much smaller than the result of a job. */
+static void test_shared_volume_accepts_results_of_large_jobs(void **state)
+{
+    enum { N_SMALL = 30000, N_JOBS = 60, JOB = 100000 };
+    char *job = value_of(JOB);
+    wal_t wal;
+    (void)state;
+    small_disk_leave(&disk, 48 * MIB);
+    open_data(&wal);
+    for (unsigned i = 0; i < N_SMALL; i += 100) {
+        assert_int_equal(change_jobs(&wal, N_JOBS + i, 100, 20), 0);
+    }
+    for (unsigned i = 0, random = 1; i < N_JOBS; i++) {
+        unsigned key = i * 2654435761U;
+        for (size_t k = 0; k < JOB; k++) {
+            random = random * 1103515245 + 12345;
+            job[k] = (char)(random >> 24);
+        }
+        wal_op_t op = {WAL_OP_SET, &key, sizeof key, job, JOB};
+        assert_int_equal(wal_append_batch(&wal, &op, 1), 0);
+    }
+    free(job);
+    assert_int_equal(wal_compact_logs(&wal, NULL, no_keys, small_value), -1);
+    assert_int_equal(wal_destroy(&wal), 0);
+    small_disk_leave(&disk, 2 * MIB);
+    open_data(&wal);
+    for (unsigned i = 0; i < N_JOBS; i++) {
+        assert_int_equal(finish_job(&wal, i, i, 1000), 0);
+    }
+    remove_data(&wal);
+}
+
+static void test_small_volume_advice_of_a_refusal_succeeds(void **state)
+{
+    enum { VALUE = 100 };
+    unsigned n = 0, lacking = 0;
+    wal_t wal;
+    (void)state;
+    small_disk_leave(&disk, 8 * MIB);
+    open_data(&wal);
+    while (change_jobs(&wal, n, 100, VALUE) == 0) {
+        n += 100;
+    }
+    assert_int_equal(sscanf(strchr(persist_errmsg(), ';'), "; %u", &lacking),
+                     1);
+    assert_non_null(strstr(persist_errmsg(), "then call wal_compact_logs"));
+    for (unsigned i = 0; i * VALUE < lacking; i++) {
+        assert_int_equal(change_jobs(&wal, i, 1, 0), 0);
+    }
+    assert_int_equal(change_jobs(&wal, n, 100, VALUE), 0);
     remove_data(&wal);
 }
 
@@ -551,6 +637,9 @@ int main(int argc, char **argv)
         volume_test(test_small_volume_with_compression_can_be_emptied),
         volume_test(test_small_volume_that_is_full_accepts_a_move),
         volume_test(test_shared_volume_accepts_batches_that_shrink),
+        volume_test(test_small_volume_survives_batches_that_grow),
+        volume_test(test_shared_volume_accepts_results_of_large_jobs),
+        volume_test(test_small_volume_advice_of_a_refusal_succeeds),
         volume_test(test_small_volume_cache_rewrites_no_base_for_one_key),
         volume_test(test_small_volume_with_inboxes_can_be_emptied),
         volume_test(test_volume_whose_free_space_lags_accepts_overwrites),
