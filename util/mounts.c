@@ -19,14 +19,23 @@ static bool is_apart(const struct statx *a, const struct statx *b)
            a->stx_dev_minor != b->stx_dev_minor;
 }
 
-/* Unlike a link or a subvolume, a mount point cannot be renamed. */
+static bool is_link(const char *path)
+{
+    struct statx st;
+
+    return examine(path, AT_SYMLINK_NOFOLLOW, &st) && S_ISLNK(st.stx_mode);
+}
+
+/* Unlike a subvolume, a mount point cannot be renamed, and can hide files.
+ * Before Linux 5.8, every folder on another device counts as one. */
 static bool is_mount_point(const char *path)
 {
     struct statx st;
 
-    return examine(path, AT_SYMLINK_NOFOLLOW, &st) && S_ISDIR(st.stx_mode) &&
-           ((st.stx_attributes | ~st.stx_attributes_mask) &
-            STATX_ATTR_MOUNT_ROOT) != 0;
+    return examine(path, 0, &st) &&
+           (st.stx_attributes_mask & STATX_ATTR_MOUNT_ROOT
+                ? (st.stx_attributes & STATX_ATTR_MOUNT_ROOT) != 0
+                : !is_link(path));
 }
 
 static int is_data(void *ctx, const char *name)
@@ -35,11 +44,17 @@ static int is_data(void *ctx, const char *name)
     return strcmp(name, "lost+found") != 0;
 }
 
-/* The mount can hide other files, so the commands delete nothing. */
+/* The commands replace no file, because the mount can hide a newer log: `mv -T`
+ * fails if its target has files. They delete an earlier copy only while its
+ * source is in place, and only a complete copy has the name NAME.new. */
 static int refuse(const char *dir, const char *name, const char *path,
                   struct err_info *info)
 {
     bool is_mounted = is_mount_point(path);
+    const char *detach = !is_mounted ? "mv -T $d $d.old"
+                         : is_link(path)
+                             ? "umount $d && test -z \"$(ls -A $d)\" && rm $d"
+                             : "umount $d";
 
     if (is_mounted && file_list(path, is_data, NULL) == 0) {
         return err_set(info, ERR_INVALID,
@@ -49,26 +64,55 @@ static int refuse(const char *dir, const char *name, const char *path,
     }
     return err_set(info, ERR_INVALID,
                    "%s must be on one file system, but %s/ is %s; in that "
-                   "directory, run `cp -a %s/. %s.new && sync && %s%s%smv %s "
-                   "%s.old && mv %s.new %s`%s",
+                   "directory, run `d=%s && %s $d.part && cp -a $d/. $d.part "
+                   "&& sync && mv -T $d.part $d.new && %s && mv -T $d.new $d "
+                   "&& sync`%s",
                    dir, name, is_mounted ? "a mount point" : "on another", name,
-                   name, is_mounted ? "umount " : "", is_mounted ? name : "",
-                   is_mounted ? " && " : "", name, name, name, name,
-                   is_mounted ? ", and never mount it again" : "");
+                   is_mounted ? "mountpoint $d && rm -rf $d.new"
+                              : "test ! -e $d.old && rm -rf",
+                   detach, is_mounted ? ", and never mount it again" : "");
+}
+
+static int refuse_unfinished(const char *dir, const char *name,
+                             const char *path, struct err_info *info)
+{
+    int rv = file_list(path, is_data, NULL);
+
+    if (rv != 0 && rv != ERR_NOTFOUND) {
+        return err_set(info, ERR_INVALID,
+                       "%s has files in both %s/ and %s.new/, and either can "
+                       "lack writes: replace the node, or see "
+                       "docs/TROUBLESHOOTING.md if it is the only one",
+                       dir, name, name);
+    }
+    return err_set(info, ERR_INVALID,
+                   "%s has an unfinished move of %s/; in that directory, run "
+                   "`d=%s && %smv -T $d.new $d && sync`",
+                   dir, name, name,
+                   is_link(path) ? "test -L $d && rm $d && " : "");
+}
+
+static int check(const char *dir, const char *name, const char *copy_name,
+                 struct err_info *info)
+{
+    char path[FILE_PATH_MAX];
+    struct statx own, part;
+    bool has_copy =
+        file_path(path, dir, copy_name) == 0 && examine(path, 0, &part);
+
+    if (file_path(path, dir, name) != 0) {
+        return 0;
+    }
+    if (examine(dir, 0, &own) && examine(path, 0, &part) &&
+        is_apart(&own, &part) && (!has_copy || is_mount_point(path))) {
+        return refuse(dir, name, path, info);
+    }
+    return has_copy ? refuse_unfinished(dir, name, path, info) : 0;
 }
 
 int mounts_check(const char *data_dir, struct err_info *info)
 {
-    static const char *const names[] = {"log", "snapshots"};
-    char path[FILE_PATH_MAX];
-    struct statx own, part;
+    int rv = check(data_dir, "log", "log.new", info);
 
-    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
-        if (file_path(path, data_dir, names[i]) == 0 &&
-            examine(data_dir, 0, &own) && examine(path, 0, &part) &&
-            is_apart(&own, &part)) {
-            return refuse(data_dir, names[i], path, info);
-        }
-    }
-    return 0;
+    return rv == 0 ? check(data_dir, "snapshots", "snapshots.new", info) : rv;
 }

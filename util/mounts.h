@@ -8,7 +8,8 @@
 #include "util/err.h"
 
 /* Errors: ERR_INVALID log/ or snapshots/ is a mount point, or leads to another
- * mount or subvolume; the message has the commands that move the files. */
+ * mount or subvolume, or its move is unfinished; the message has the next step.
+ */
 int mounts_check(const char *data_dir, struct err_info *info);
 
 #endif

@@ -118,19 +118,49 @@ class Advice(unittest.TestCase):
             if node is self.c.nodes[2]:  # a link leads to the disk
                 folder.symlink_to(at := self.c.dir / 'mnt')
             at.mkdir()
-            (at / 'hidden').touch()
             before = sorted(node.dir.rglob('*'))
             said = self.mounted(at, disk, PROGRAM)('--data-dir', node.dir, code=1)
             step, = re.findall('`(.*)`', said)
             self.assertIn(step, self.mounted(at, disk, CTL)('salvage --majority-lost', node.dir,
                                                             code=3))
             self.assertEqual(sorted(node.dir.rglob('*')), before)
-            self.mounted(at, disk, 'sh', '-c', f'cd "$0" && {step}')('', node.dir)
-            self.assertTrue((node.dir / f'{name}.old/hidden').exists())
+            for leftover in 'part', 'new':
+                (node.dir / f'{name}.{leftover}').mkdir()
+                (node.dir / f'{name}.{leftover}/stale').touch()
+            self.mounted(at, disk, 'sh', '-c', f'cd "$0" && {step} && ! ({step})')('', node.dir)
+            self.assertEqual(sorted(os.listdir(folder)), sorted(os.listdir(disk)))
             node.start()
             self.expect_recovered()
             self.assertNotIn('repair_started', node.logged())
             self.c.ctl('put k kept')
+
+    def step_for(self, node, disk):
+        """Stop the node, and move its log to the disk. Return the printed commands."""
+        node.kill()
+        (node.dir / 'log').rename(disk)
+        (node.dir / 'log').mkdir()
+        said = self.mounted(node.dir / 'log', disk, PROGRAM)('--data-dir', node.dir, code=1)
+        return re.search('`(.*)`', said)[1]
+
+    def test_move_replaces_no_hidden_log(self):
+        node, disk = self.start()[0], self.c.dir / 'disk'
+        step = self.step_for(node, disk)
+        (node.dir / 'log/newer').touch()
+        self.mounted(node.dir / 'log', disk, 'sh', '-c', f'cd "$0" && ! ({step})')('', node.dir)
+        self.assertEqual(os.listdir(node.dir / 'log'), ['newer'])
+        self.assertIn('replace the node', Ctl(PROGRAM)('--data-dir', node.dir, code=1))
+
+    def test_interrupted_move_is_finished(self):
+        node, disk = self.start()[0], self.c.dir / 'disk'
+        step = self.step_for(node, disk)
+        begun = re.match(r'.*umount \S+', step)[0]
+        self.mounted(node.dir / 'log', disk, 'sh', '-c',
+                     f'cd "$0" && {begun} && ! ({step})')('', node.dir)
+        rest, = re.findall('`(.*)`', Ctl(PROGRAM)('--data-dir', node.dir, code=1))
+        subprocess.run(rest, shell=True, cwd=node.dir, check=True)
+        node.start()
+        self.expect_recovered()
+        self.assertNotIn('repair_started', node.logged())
 
     def test_empty_mount_is_rejected_in_a_new_directory(self):
         new, disk = self.c.dir / 'new', self.c.dir / 'disk'
