@@ -148,6 +148,9 @@ void compact_space_plan(struct wal_private *w)
     p->volume_bytes = written > 0
                           ? number_min(p->free_bytes + own, p->volume_bytes)
                           : p->free_bytes + own;
+    if (p->settled_bytes == 0 || p->volume_bytes < p->settled_bytes) {
+        p->settled_bytes = p->volume_bytes;
+    }
     p->loan_bytes = base / LOAN_PART;
     p->spare_bytes =
         (int64_t)p->volume_bytes -
@@ -216,6 +219,27 @@ static bool counts_as_deletion(const struct wal_private *w, struct mix m)
     return w->compaction.plan.unused_bytes >= (int64_t)(cost + rest * 4 / 3);
 }
 
+/* Measure the disk, and return the spare bytes that are certain. On btrfs, new
+ * segments still show as free, so the volume seems to grow. If an append would
+ * need that growth, release `lock` and let the file system confirm it. */
+static int64_t measure_spare(struct wal_private *w, int64_t cost)
+{
+    struct space_plan *p = &w->compaction.plan;
+
+    compact_space_plan(w);
+    int64_t growth = (int64_t)(p->volume_bytes - p->settled_bytes);
+
+    if (growth == 0 || p->spare_bytes - growth >= cost) {
+        return p->spare_bytes - growth;
+    }
+    pthread_mutex_unlock(&w->lock);
+    file_settle_space(w->dir);
+    pthread_mutex_lock(&w->lock);
+    compact_space_plan(w);
+    p->settled_bytes = p->volume_bytes;
+    return p->spare_bytes;
+}
+
 /* A batch that also deletes may only move data, as the worker of a queue does,
  * so it gets the loan. */
 uint64_t compact_space_admit(struct wal_private *w, const struct entry *e)
@@ -228,8 +252,7 @@ uint64_t compact_space_admit(struct wal_private *w, const struct entry *e)
         return 0;
     }
     pthread_mutex_lock(&w->lock);
-    compact_space_plan(w);
-    int64_t credit = (p->spare_bytes - cost) / 2;
+    int64_t credit = (measure_spare(w, cost) - cost) / 2;
 
     if (p->spare_bytes < cost) {
         struct mix m = mix_of(w, e);

@@ -176,12 +176,13 @@ enum space_state {
 
 /* The last measurement of the disk; see compact_space.c. */
 struct space_plan {
-    uint64_t free_bytes;   /* with the reserve */
-    uint64_t volume_bytes; /* those, and all files that the library counts */
-    uint64_t left_bytes;   /* the log leaves them free */
-    int64_t spare_bytes;   /* beyond the needs of the next base; < 0: lacking */
-    uint64_t loan_bytes;   /* of these needs, which deletions may use */
-    int64_t unused_bytes;  /* once the log has become deltas */
+    uint64_t free_bytes;    /* with the reserve */
+    uint64_t volume_bytes;  /* those, and all files that the library counts */
+    uint64_t settled_bytes; /* the least volume since file_settle_space */
+    uint64_t left_bytes;    /* the log leaves them free */
+    int64_t spare_bytes;  /* beyond the needs of the next base; < 0: lacking */
+    uint64_t loan_bytes;  /* of these needs, which deletions may use */
+    int64_t unused_bytes; /* once the log has become deltas */
     int64_t wanted_bytes; /* spare bytes for the last append that was refused */
     int64_t
         credit_bytes; /* atomic; may be appended until the next measurement */

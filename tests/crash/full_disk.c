@@ -158,19 +158,22 @@ static int add_size(void *folder, const char *name)
 }
 
 /* In this order, a file that is renamed does not count twice. */
-static uint64_t snapshot_bytes(void)
+static uint64_t data_file_bytes(void)
 {
+    static const char *const names[] = {"data/snapshots",
+                                        "data/snapshots/incoming", "data/log",
+                                        "data/log/pool"};
     struct folder f = {.bytes = 0};
-    (void)file_path(f.path, disk.dir.path, "data/snapshots");
-    (void)file_list(f.path, add_size, &f);
-    (void)file_path(f.path, disk.dir.path, "data/snapshots/incoming");
-    (void)file_list(f.path, add_size, &f);
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+        (void)file_path(f.path, disk.dir.path, names[i]);
+        (void)file_list(f.path, add_size, &f);
+    }
     return f.bytes;
 }
 
 unsigned lag_free_space(bool is_on)
 {
-    __atomic_store_n(&lag.counted_bytes, snapshot_bytes(), __ATOMIC_RELAXED);
+    __atomic_store_n(&lag.counted_bytes, data_file_bytes(), __ATOMIC_RELAXED);
     __atomic_store_n(&lag.is_on, is_on, __ATOMIC_RELAXED);
     return __atomic_exchange_n(&lag.n_commits, 0, __ATOMIC_RELAXED);
 }
@@ -181,7 +184,7 @@ int __wrap_ioctl(int fd, unsigned long request, void *argument)
 {
     if (request == BTRFS_IOC_START_SYNC &&
         __atomic_load_n(&lag.is_on, __ATOMIC_RELAXED)) {
-        __atomic_store_n(&lag.counted_bytes, snapshot_bytes(),
+        __atomic_store_n(&lag.counted_bytes, data_file_bytes(),
                          __ATOMIC_RELAXED);
         __atomic_add_fetch(&lag.n_commits, 1, __ATOMIC_RELAXED);
     }
@@ -193,7 +196,7 @@ int __wrap_file_free_bytes(const char *path, uint64_t *out)
     int rv = __real_file_free_bytes(path, out);
     if (rv == 0 && __atomic_load_n(&lag.is_on, __ATOMIC_RELAXED)) {
         *out = number_excess(
-            *out + snapshot_bytes(),
+            *out + data_file_bytes(),
             __atomic_load_n(&lag.counted_bytes, __ATOMIC_RELAXED));
     }
     if (rv == 0 && __atomic_load_n(&hides_limit, __ATOMIC_RELAXED)) {

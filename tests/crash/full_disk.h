@@ -27,7 +27,7 @@ enum {
 
 extern struct small_disk disk;
 extern bool hides_limit; /* atomic; the size of the disk acts as a quota */
-/* As btrfs: the free space shows changes of data/snapshots only after a request
+/* As btrfs: the free space shows changes of log and chain only after a request
  * to commit. Returns how many such requests there were since the last call. */
 unsigned lag_free_space(bool is_on);
 

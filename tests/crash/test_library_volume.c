@@ -391,6 +391,22 @@ static void test_volume_whose_free_space_lags_accepts_overwrites(void **state)
     assert_true(lag_free_space(false) > 0);
 }
 
+/* New segments still show as free space. */
+static void test_volume_whose_free_space_lags_is_not_overfilled(void **state)
+{
+    unsigned n = 0;
+    wal_t wal;
+    (void)state;
+    small_disk_leave(&disk, 18 * MIB);
+    open_data(&wal);
+    (void)lag_free_space(true);
+    while (change_jobs(&wal, n, 10, 4000) == 0) {
+        n += 10;
+    }
+    assert_in_range(n * 4000, 6 * MIB, 17 * MIB / 2);
+    remove_data(&wal);
+}
+
 static void test_volume_with_a_mount_point_is_rejected(void **state)
 {
     static const char *const names[] = {"data/log", "data/snapshots"};
@@ -643,6 +659,7 @@ int main(int argc, char **argv)
         volume_test(test_small_volume_cache_rewrites_no_base_for_one_key),
         volume_test(test_small_volume_with_inboxes_can_be_emptied),
         volume_test(test_volume_whose_free_space_lags_accepts_overwrites),
+        volume_test(test_volume_whose_free_space_lags_is_not_overfilled),
         volume_test(test_volume_with_a_mount_point_is_rejected),
         volume_test(test_small_volume_without_compaction_is_filled),
         volume_test(test_small_volume_retains_files_until_it_is_full),
