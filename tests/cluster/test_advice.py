@@ -162,6 +162,22 @@ class Advice(unittest.TestCase):
         self.expect_recovered()
         self.assertNotIn('repair_started', node.logged())
 
+    def test_verify_rejects_hard_states_that_are_older_than_the_log(self):
+        node = self.start()[0]
+        node.kill()
+        old = {file: file.read_bytes() for file in node.dir.glob('hardstate.*')}
+        for other in self.c.nodes[1:]:  # for a new term
+            other.kill()
+        for each in self.c.nodes:
+            each.start()
+        self.expect_recovered()
+        self.c.ctl('wait-healthy --nodes 3 --same-hash')
+        node.kill()
+        Ctl(CTL)('verify', node.dir)
+        for file, data in old.items():
+            file.write_bytes(data)
+        self.assertIn('hard state', Ctl(CTL)('verify', node.dir, code=3))
+
     def test_empty_mount_is_rejected_in_a_new_directory(self):
         new, disk = self.c.dir / 'new', self.c.dir / 'disk'
         (new / 'log').mkdir(parents=True)

@@ -7,6 +7,7 @@
 #include "cli/backup/verify/drill.h"
 #include "cli/backup/load/explain.h"
 #include "cli/backup/load/load.h"
+#include "cli/backup/restore/salvage.h"
 #include "cli/backup/restore/salvage_library.h"
 #include "cli/backup/utc.h"
 #include "cli/backup/verify/verify_log.h"
@@ -128,6 +129,7 @@ static void verify_node_files(struct inspect *inspect, struct listing *l,
     struct err_info info = {0, ""};
     char dir[FILE_PATH_MAX];
     struct state s;
+    bool is_alone;
     if (file_path(dir, source, "snapshots") == 0 && archive_is_chain(dir)) {
         verify_chain(inspect, l, dir, NULL);
     }
@@ -138,6 +140,11 @@ static void verify_node_files(struct inspect *inspect, struct listing *l,
     }
     if (s.is_under_repair) {
         err_set(&info, ERR_CORRUPT, STATE_UNDER_REPAIR, source);
+        inspect_problem_report(&inspect->problems, source, &info);
+    }
+    /* Each file can be valid although a start refuses their combination. */
+    if (inspect->problems.n_all == 0 &&
+        salvage_check(source, &is_alone, &info) != 0) {
         inspect_problem_report(&inspect->problems, source, &info);
     }
     row.state = verify_record_state(inspect, s.index, s.store);
