@@ -179,17 +179,20 @@ static uint64_t cost_of(uint64_t bytes)
 struct mix {
     uint64_t n_deletions;
     uint64_t freed_min, freed_max; /* by the deletions, in bytes */
-    uint64_t set_bytes; /* of the other operations; 0: there are none */
+    uint64_t set_bytes;     /* of the other operations; 0: there are none */
+    uint64_t set_bytes_max; /* of one of them */
 };
 
 static struct mix mix_of(const struct wal_private *w, const struct entry *e)
 {
-    struct mix m = {0, 0, 0, 0};
+    struct mix m = {0};
     uint64_t bytes;
 
     for (struct entry rest = *e, op; entry_next(&rest, &op);) {
         if (op.kind != ENTRY_DEL) {
-            m.set_bytes += entry_size_in_batch(&op);
+            bytes = entry_size_in_batch(&op);
+            m.set_bytes += bytes;
+            m.set_bytes_max = number_max(m.set_bytes_max, bytes);
             continue;
         }
         m.n_deletions++;
@@ -213,8 +216,10 @@ static bool counts_as_deletion(const struct wal_private *w, struct mix m)
         return m.set_bytes == 0;
     }
     uint64_t cost = cost_of(m.set_bytes);
-    uint64_t rest = live_capped_bytes(&w->estimate.live, cost / m.n_deletions,
-                                      m.freed_min < cost);
+    /* The values of earlier such batches must count with their full size. */
+    uint64_t cap = number_max(cost / m.n_deletions, cost_of(m.set_bytes_max));
+    uint64_t rest =
+        live_capped_bytes(&w->estimate.live, cap, m.freed_min < cost);
 
     return w->compaction.plan.unused_bytes >= (int64_t)(cost + rest * 4 / 3);
 }

@@ -189,19 +189,25 @@ static void remove_data(wal_t *wal)
     temp_dir_remove_path(temp_dir_path(&disk.dir, "data"));
 }
 
-/* Delete a key of change_jobs, and set another key in the same batch. */
-static int finish_job(wal_t *wal, unsigned job, uint64_t key, size_t size)
+/* Delete n keys of change_jobs, and set another key in the same batch. */
+static int finish_jobs(wal_t *wal, unsigned first, unsigned n, uint64_t key,
+                       size_t size)
 {
+    enum { JOBS_MAX = 30 };
     static char value[2000];
     static unsigned random = 1;
-    unsigned old = job * 2654435761U;
+    unsigned old[JOBS_MAX];
+    wal_op_t ops[JOBS_MAX + 1];
     for (size_t k = 0; k < size; k++) {
         random = random * 1103515245 + 12345;
         value[k] = (char)(random >> 24);
     }
-    const wal_op_t ops[] = {{WAL_OP_DEL, &old, sizeof old, NULL, 0},
-                            {WAL_OP_SET, &key, sizeof key, value, size}};
-    return append_or_compact(wal, ops, 2);
+    for (unsigned i = 0; i < n; i++) {
+        old[i] = (first + i) * 2654435761U;
+        ops[i] = (wal_op_t){WAL_OP_DEL, &old[i], sizeof *old, NULL, 0};
+    }
+    ops[n] = (wal_op_t){WAL_OP_SET, &key, sizeof key, value, size};
+    return append_or_compact(wal, ops, n + 1);
 }
 
 static void test_shared_volume_accepts_batches_that_shrink(void **state)
@@ -219,7 +225,7 @@ static void test_shared_volume_accepts_batches_that_shrink(void **state)
     small_disk_leave(&disk, 5 * MIB);
     assert_int_equal(wal_start_compaction(&wal, NULL, no_keys), 0);
     /* These only seem to shrink the data: the deleted key does not exist. */
-    for (; finish_job(&wal, N_JOBS, n + 1, 2000) == 0; n++) {
+    for (; finish_jobs(&wal, N_JOBS, 1, n + 1, 2000) == 0; n++) {
         assert_true(n < N_JOBS / 4);
     }
     for (uint64_t key = 1; key <= n; key++) {
@@ -228,7 +234,7 @@ static void test_shared_volume_accepts_batches_that_shrink(void **state)
     }
     assert_int_equal(append_random(&wal, 0), -1);
     for (unsigned i = 0; i < N_JOBS; i++) {
-        assert_int_equal(finish_job(&wal, i, 0, 8), 0);
+        assert_int_equal(finish_jobs(&wal, i, 1, 0, 8), 0);
     }
     assert_int_equal(change_jobs(&wal, 0, 100, 4000), 0);
     remove_data(&wal);
@@ -252,7 +258,7 @@ static void test_small_volume_survives_batches_that_grow(void **state)
         open_data(&wal);
         n_passed = 0;
         for (unsigned i = 0; i < PER_OPEN && i < n_passed + 5; i++, n++) {
-            n_passed += finish_job(&wal, n_jobs + n, n, 1500) == 0;
+            n_passed += finish_jobs(&wal, n_jobs + n, 30, n, 1500) == 0;
         }
     }
     for (unsigned i = 0; i < n_jobs; i += 10) {
@@ -289,7 +295,7 @@ static void test_shared_volume_accepts_results_of_large_jobs(void **state)
     small_disk_leave(&disk, 2 * MIB);
     open_data(&wal);
     for (unsigned i = 0; i < N_JOBS; i++) {
-        assert_int_equal(finish_job(&wal, i, i, 1000), 0);
+        assert_int_equal(finish_jobs(&wal, i, 1, i, 1000), 0);
     }
     remove_data(&wal);
 }
