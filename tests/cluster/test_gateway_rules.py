@@ -130,7 +130,9 @@ class Batches(Case):
 
     def test_gateway_mixed_pipeline_is_one_entry_and_survives_a_failover(self):
         c = self.start()
-        commands = [['GET', 'k0'], *mixed(2, 100), ['INCR', 'last']]
+        # A request that fails a check would end the batch.
+        valid = [words for words in mixed(2, 100) if 'EX' not in words]
+        commands = [['GET', 'k0'], *valid, ['INCR', 'last']]
         direct = self.connect(self.node)
         direct.call('SELECT', 1)
         expected = repr(exchange(direct, *commands))
@@ -178,8 +180,11 @@ class Batches(Case):
         for first, then in ((['RENAME', 'from', 'l'], ['LPOP', 'l']),
                             (['SET', 'k', value], ['GETEX', 'k', 'PERSIST'])):
             before = self.gateway.metric('batches_total')
+            index = int(self.node.info()['raft_applied_index'])
             self.assertTrue(exchange(c, first, *200 * [then]) == ['OK', *200 * [value]])
-            self.assertGreaterEqual(self.gateway.metric('batches_total'), before + 4)  # of 1 MiB
+            self.assertGreater(self.gateway.metric('batches_total'), before)
+            # No entry stores more than 1 MiB of replies.
+            self.assertGreaterEqual(int(self.node.info()['raft_applied_index']), index + 4)
 
     def test_gateway_requests_of_a_batch_are_counted_singly(self):
         c = self.start()

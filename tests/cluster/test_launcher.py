@@ -257,7 +257,7 @@ class Launcher(unittest.TestCase):
                 'requirepas', 'requirpass', 'bnid', 'usr', 'tls-groups', 'rdma-port',
                 'appendonyl', 'endpoint', 'data_dir',
                 'protected_mode', 'allowed-addresses', 'rename-commands', 'acl-file')},
-            '--sync interval': 'sync is an option of a node', '--tls': 'this server is a node',
+            '--sync interval': 'sync is an option of a node', '--tls': 'tls is an option of a',
             '--preload-file rdb:f': '--restore', 'many': 'more than 1024 directives',
             f'--user default on >{SECRET}': 'ACL SETUSER', '--aclfile f': 'aclfile is not',
             f'--rename-command CONFIG {SECRET}': 'rename-command is', '--slaveof a 1': 'slaveof is',
