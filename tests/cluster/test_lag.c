@@ -27,16 +27,16 @@ static void fill(struct cluster *c, const char *prefix)
     char value[VALUE_BYTES + 1];
     redisContext *r = cluster_connect(c, cluster_wait_leader(c));
 
-    /* The writes of a client that watches a key get an entry each. */
-    cluster_expect(c, redisCommand(r, "WATCH none"), "OK");
     for (int first = 0; first < N_KEYS; first += BATCH) {
         for (int n = first; n < first + BATCH; n++) {
             memset(value, 'a' + n % 26, VALUE_BYTES);
             value[VALUE_BYTES] = '\0';
             redisAppendCommand(r, "SET %s:%d %s", prefix, n, value);
+            redisAppendCommand(r, "PING"); /* so each write gets an entry */
         }
         for (int n = first; n < first + BATCH; n++) {
             cluster_expect(c, cluster_next_reply(c, r), "OK");
+            cluster_expect(c, cluster_next_reply(c, r), "PONG");
         }
     }
     redisFree(r);
