@@ -115,6 +115,9 @@ class Routes(unittest.TestCase):
         expect(find_leader(cluster.start()) is cls.leader, 'another node leads')
         until(lambda: all((info := node.info())['feature_level'] == info['feature_level_supported']
                           for node in cls.nodes), 'the feature level has risen')
+        if cls.DISK_BYTES:  # after 2 s, a full leader would hand over to a voter with space
+            for node in first, follower:
+                cluster.ctl('member demote', node.number)
         cls.admin = cls.enterClassContext(Client(cls.leader.port, *ALL_RIGHTS))
         cls.routes = []
         for role, node in ('the leader', cls.leader), ('a follower', follower):
